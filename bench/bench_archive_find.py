@@ -40,7 +40,7 @@ def contest(program: str, top: str, rows: int, rounds: int) -> None:
         db.executescript(FILL.format(rows=rows))
         key, who = db.execute("SELECT id, who FROM users WHERE rowid = ?", (rows * 2 // 3,)).fetchone()
     subprocess.run(f"{drover} sql purge --url {shlex.quote('sqlite:' + database)} --table users --where 'due > 0'"
-                   f" --whole-table --allow-scan --batch-min {BATCH} --batch-max {BATCH} --yes --quiet >/dev/null"
+                   f" --allow-all --allow-scan --batch-min {BATCH} --batch-max {BATCH} --yes --quiet >/dev/null"
                    f" && {drover} archive export 1 --format jsonl | zstd -1 -q >{export}", shell=True, check=True)
     contestants = {"zstdcat | grep": f"zstdcat {export} | grep -F {key}",
                    "archive show --filter": f"""{drover} archive show 1 --filter '{{"who": "{who}"}}' --json""",

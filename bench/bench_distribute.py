@@ -71,7 +71,7 @@ def compare(site: Site, rows: int) -> None:
              "CREATE INDEX accounts_branch ON accounts (branch)")
     baseline, updates = dump_and_load(site), 0
     print(f"{site.kind:8} dump and load   {baseline:6.1f} s", flush=True)
-    reshard = ("table", "reshard", "accounts", "--shards", 16, "--hold", "0s", "--yes", "--quiet")
+    reshard = ("table", "reshard", "accounts", "--shards", 16, "--grace-period", "0s", "--yes", "--quiet")
     for job in (site.distribute("accounts", shards=4), reshard, site.undistribute("accounts")):
         seconds, megabytes, waits = run(site, job, rows)
         updates += len(waits)

@@ -53,7 +53,7 @@ def contest(kind: str, program: str, top: str, rows: int, rounds: int) -> None:
     try:
         db.sql(FILL[kind].replace("ROWS", str(rows)))
         write([program, "--data", data, "sql", "purge", "--url", db.url, "--table", "t", "--where", "id > 0",
-               "--allow-scan", "--whole-table", "--yes", "--quiet"], os.devnull, None)
+               "--allow-scan", "--allow-all", "--yes", "--quiet"], os.devnull, None)
         db.sql("DROP TABLE t;")  # or the server clears it away meanwhile
         for _ in range(rounds):
             for name, command in commands.items():

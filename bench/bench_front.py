@@ -36,7 +36,7 @@ def measure(link, statement, count):
 def compare(drover, gateway, server, rows):
     nodes = [word for name in NODES for word in ("--node", admin_url(server, name))]
     drover.must("table", "create", "front", "--columns", COLUMNS, "--shards", 8, "--rf", 1, "--yes", *nodes,
-                "--front", admin_url(gateway, "shop"))
+                "--router", admin_url(gateway, "shop"))
     link = gateway.connect("shop", is_admin=True)
     link.query(f"CREATE TABLE plain ({COLUMNS})")
     link.query("CREATE TABLE notes AS SELECT 7 AS person")

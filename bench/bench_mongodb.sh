@@ -56,7 +56,7 @@ run() { # run NAME COMMAND...: seconds into $dir/NAME
     [ "$left" = 0 ] || { echo "bench_mongodb: $name left $left documents" >&2; exit 1; }
     echo "$begin $end" | awk '{ printf "%.3f\n", $2 - $1 }' >>"$dir/$name"
 }
-drover() { "$build/drover" mongodb drop --uri "$URI" --database "$db" --yes --quiet "$@"; }
+drover() { "$build/drover" mongodb drop --url "$URI" --database "$db" --yes --quiet "$@"; }
 loop() { "$build/mongo_loop" "$URI" "$db" docs k "$batch" "$1"; }
 loops="unbounded ${BENCH_MONGODB_LOOPS-ids ids-key one}"
 names="$loops drover drover-archive"

@@ -54,7 +54,7 @@ def main() -> None:
                                    "deletes": [{"q": {"at": {"$lt": Date(cutoff_ms)}}, "limit": 0}]})
             else:
                 subprocess.run([program, "--data", f"{top}/data", "mongodb", "purge", "--url", servers.url,
-                                "--database", "app", "--collection", "events", "--older-than", "30d", "--field", "at",
+                                "--database", "app", "--collection", "events", "--older-than", "30d", "--column", "at",
                                 "--yes", "--quiet", *options], check=True, stdout=subprocess.DEVNULL)
             seconds[way].append(time.monotonic() - begin)
             assert client.run("app", {"count": "events"})["n"] == count - count // 2

@@ -36,7 +36,7 @@ def processor_seconds(db: Database) -> float:
 def contest(kind: str, program: str, top: str, rows: int, rounds: int) -> None:
     db = Database(kind, os.path.join(top, kind), OPTIONS[kind])
     contestants: dict[str, Callable[[], None]] = {
-        "drover --dest": lambda: drover(program, db, top, "--dest", db.url, "--dest-table", "history")}
+        "drover --dest": lambda: drover(program, db, top, "--dest", db.url, "--into", "history")}
     if kind == "mariadb":
         contestants[PT] = lambda: pt_archiver(db, top)
     found: dict[str, list[tuple[float, float]]] = {name: [] for name in contestants}

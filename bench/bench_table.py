@@ -41,7 +41,7 @@ def one_round(drover, top):
     given = [word for node in nodes[:NODES] for word in ("--node", node)]
     create, _ = run(*base, "create", "users", "--columns", "id INTEGER PRIMARY KEY, name TEXT", "--shards",
                     str(SHARDS), "--rf", str(RF), *given)
-    move, _ = run(*base, "rebalance", "users", "--add", nodes[NODES], "--hold", "0s")
+    move, _ = run(*base, "rebalance", "users", "--add", nodes[NODES], "--grace-period", "0s")
     counts = []
     for op in ("1", "2"):
         _, text = run(drover, "--data", f"{top}/data", "--json", "steps", op, "--limit", "0")

@@ -77,7 +77,7 @@ class Job(shapes.Job):
 
     def drover_words(self) -> list[str]:
         tier = ["--tier-to", str(self.lake), "--tier-column", "at", "--tier-by", self.scene.unit]
-        return [*super().drover_words(), "--whole-table", *(tier if self.has_tier else [])]
+        return [*super().drover_words(), "--allow-all", *(tier if self.has_tier else [])]
 
     def purge(self) -> None:
         self.has_tier = False

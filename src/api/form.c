@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Builds a job from the options of a kind, written as on the command line. Pure. */
-#include <string.h>
-
 #include "api/api_private.h"
 #include "data/warning.h"
 #include "engine/draft.h"
@@ -30,16 +28,6 @@ static enum dr_code give_option(const struct dr_option *o, const json_t *value, 
     return DR_OK;
 }
 
-static const char *name_in(const json_t *options, const char *name)
-{
-    for (const char *const *other = dr_option_url_names; *other != nullptr; other++) {
-        if (strcmp(name, "url") == 0 && json_object_get(options, *other) != nullptr) {
-            return *other;
-        }
-    }
-    return name;
-}
-
 static enum dr_code read_options(const struct dr_form *form, const json_t *options, json_t *given,
                                  struct dr_err *err)
 {
@@ -47,8 +35,7 @@ static enum dr_code read_options(const struct dr_form *form, const json_t *optio
     const json_t *value = nullptr;
     dr_jr_init(&r, options, "body.options", err);
     for (const struct dr_option *o = form->options; o->name != nullptr; o++) {
-        if (o->type != DR_OPT_ALIAS && !dr_access_is_cli_only(o) &&
-            dr_jr_any(&r, name_in(options, o->name), o->is_required, &value)) {
+        if (!dr_access_is_cli_only(o) && dr_jr_any(&r, o->name, o->is_required, &value)) {
             DR_TRY(give_option(o, value, given, err));
         }
     }

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* GET /kinds and /stores, and POST /stores/tables: what a job may name. Runs in the connection's
  * thread. */
-#include <string.h>
-
 #include "api/api_private.h"
 #include "base/json_build.h"
 #include "base/named.h"
@@ -20,21 +18,11 @@ static const char *const type_names[] = {
     [DR_OPT_QUERY] = "json",
 };
 
-/* A hidden option that no listed one stands for. */
-static bool is_refused(const struct dr_form *form, const struct dr_option *o)
-{
-    bool is_alone = o->is_hidden && o->key != nullptr;
-    for (const struct dr_option *p = form->options; is_alone && p->name != nullptr; p++) {
-        is_alone = p->is_hidden || p->key == nullptr || strcmp(p->key, o->key) != 0;
-    }
-    return is_alone;
-}
-
 static json_t *command_json(const struct dr_form *form)
 {
     json_t *options = json_array();
     for (const struct dr_option *o = form->options; o->name != nullptr; o++) {
-        if (o->type == DR_OPT_ALIAS || is_refused(form, o)) {
+        if (o->is_hidden) {
             continue;
         }
         json_t *one =
@@ -42,14 +30,13 @@ static json_t *command_json(const struct dr_form *form)
                       o->key, "type", type_names[o->type], "required", o->is_required, "repeatable",
                       o->is_many, "help", o->help, "placeholder", o->value, "cli_only",
                       dr_access_is_cli_only(o), "common", dr_option_rank_of(o) == DR_OPTION_COMMON);
-        dr_json_put(&one, "label", json_string(dr_option_shown(o)));
-        dr_json_put(&one, "listed", json_boolean(dr_option_is_listed(o)));
+        dr_json_put(&one, "label", json_string(o->name));
+        dr_json_put(&one, "listed", json_true());
         dr_json_put(&one, "required_unless_sharded", json_boolean(o->is_required_unless_sharded));
         dr_json_push(&options, one);
     }
-    const char *label = form->shown_as != nullptr ? form->shown_as : form->command;
-    return json_pack("{s:s, s:s, s:s, s:s?, s:b, s:b, s:o}", "name", form->command, "label", label,
-                     "help", form->help, "name_key", form->name_key, "takes_list",
+    return json_pack("{s:s, s:s, s:s, s:s?, s:b, s:b, s:o}", "name", form->command, "label",
+                     form->command, "help", form->help, "name_key", form->name_key, "takes_list",
                      dr_form_takes_list(form), "takes_match", dr_form_takes_match(form), "options",
                      options);
 }

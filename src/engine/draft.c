@@ -15,8 +15,6 @@
 #include "base/zone.h"
 #include "store/restore.h"
 
-const char *const dr_option_url_names[] = {"store", "uri", nullptr};
-
 constexpr size_t NAME_BYTES = 128;
 constexpr size_t LIST_BYTES_MAX = 128 * 1024 * 1024;
 
@@ -36,15 +34,11 @@ bool dr_option_parse_number(const struct dr_option *o, const char *text, uint64_
     return true;
 }
 
-bool dr_option_names_unit(const char *name, size_t length)
+/* Whether an option's name ends in a unit, as archive-days does. */
+static bool names_unit(const char *name)
 {
-    const char *dash = memrchr(name, '-', length);
-    if (dash == nullptr) {
-        return false;
-    }
-    const size_t rest = length - (size_t)(dash - name);
-    return (rest == strlen("-ms") && dr_starts_with(dash, "-ms")) ||
-           (rest == strlen("-days") && dr_starts_with(dash, "-days"));
+    const char *dash = strrchr(name, '-');
+    return dash != nullptr && dr_is_listed(dash + 1, "ms days");
 }
 
 /* What a bare number means. */
@@ -69,16 +63,16 @@ static const struct bare_unit *bare_unit_of(const struct dr_option *o)
 bool dr_option_unit_warning(const struct dr_option *o, const char *text, char *buf,
                             size_t buf_bytes)
 {
-    const char *name = dr_option_shown(o);
+    const char *name = o->name;
     const struct bare_unit *unit = bare_unit_of(o);
     uint64_t count = 0;
-    if (unit == nullptr || dr_option_names_unit(name, strlen(name)) || !dr_is_bare_number(text) ||
+    if (unit == nullptr || names_unit(name) || !dr_is_bare_number(text) ||
         !dr_option_parse_number(o, text, &count) || count == 0 || count > UINT32_MAX) {
         return false;
     }
     const unsigned n = (unsigned)count;
     const char *plural = n == 1 ? "" : "s";
-    if (strcmp(o->name, "hold") != 0) {
+    if (strcmp(name, "grace-period") != 0 || o->type != DR_OPT_DURATION) {
         (void)snprintf(buf, buf_bytes, "--%s %u means %u %s%s; write %u%s, or another unit (%s)",
                        name, n, n, unit->name, plural, n, unit->suffix, unit->others);
         return true;
@@ -121,7 +115,6 @@ static json_t *value_of(const struct dr_option *o, const char *text)
     case DR_OPT_TEXT:
     case DR_OPT_NAME:
     case DR_OPT_JSON:
-    case DR_OPT_ALIAS:
         return json_string_nocheck(text);
     case DR_OPT_REAL:
         return real_of(text);
@@ -168,7 +161,7 @@ enum dr_code dr_draft_give(json_t *given, const struct dr_option *o, const char 
     char name[NAME_BYTES];
     json_t *value = nullptr;
     json_t *list = o->is_many ? dr_draft_list(given, o) : nullptr;
-    (void)snprintf(name, sizeof name, "--%s", dr_option_shown(o));
+    (void)snprintf(name, sizeof name, "--%s", o->name);
     if (list != nullptr && o->skips_empty && text[0] == '\0') {
         return DR_OK;
     }
@@ -193,13 +186,6 @@ static enum dr_code set_key(const struct dr_option *o, const json_t *values, jso
                             struct dr_err *err)
 {
     char outer[NAME_BYTES];
-    for (const struct dr_option *other = o + 1; other->name != nullptr; other++) {
-        if (other->key != nullptr && strcmp(other->key, o->key) == 0 &&
-            json_object_get(values, other->name) != nullptr) {
-            return dr_fail(err, DR_USAGE, "--%s and --%s are the same; give one of them", o->name,
-                           other->name);
-        }
-    }
     const char *dot = strchr(o->key, '.');
     (void)snprintf(outer, sizeof outer, "%.*s", (int)strcspn(o->key, "."), o->key);
     json_t *object = dot != nullptr ? member(job, outer, json_object) : job;

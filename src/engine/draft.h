@@ -10,11 +10,9 @@
 /* A count, size or time span in the unit of the option's type. False if `text` is not one. */
 bool dr_option_parse_number(const struct dr_option *o, const char *text, uint64_t *out);
 constexpr size_t DR_UNIT_WARNING_BYTES = 256;
-/* Whether the first `length` bytes of an option's name end in a unit, as archive-days does. */
-bool dr_option_names_unit(const char *name, size_t length);
 /* "--grace-period 7" means seconds or days, by the command, because scripts rely on it. A person
- * may have meant another unit, so this writes a warning. False for zero, and if the shown name has
- * the unit. */
+ * may have meant another unit, so this writes a warning. False for zero, and if the name has the
+ * unit. */
 bool dr_option_unit_warning(const struct dr_option *o, const char *text, char *buf,
                             size_t buf_bytes);
 
@@ -36,6 +34,3 @@ DR_MUST enum dr_code dr_draft_add_match(json_t *filter, const char *word, const 
                                         struct dr_err *err);
 /* Fills the object `fit` (see dr_fit_check) from the given DR_OPTIONS_FIT. */
 DR_MUST enum dr_code dr_draft_fit(const json_t *given, json_t *fit, struct dr_err *err);
-
-/* Other names of the option "url", wherever it stands. Ends with NULL. */
-extern const char *const dr_option_url_names[];

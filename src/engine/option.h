@@ -25,7 +25,6 @@ enum dr_option_type {
     DR_OPT_SIGNED_DURATION, /* the same, and "-1h" */
     DR_OPT_DAYS,            /* "2w", plain days */
     DR_OPT_MS,              /* "2s", plain milliseconds */
-    DR_OPT_ALIAS,           /* another spelling of the entry above; code sees only that entry */
 };
 
 /* Properties of a job key. */
@@ -63,11 +62,11 @@ enum dr_edit {
 
 /* A table of options ends with a zeroed entry. */
 struct dr_option {
-    const char *name;  /* without dashes; code and the HTTP API know the option by it */
+    const char *name;  /* without dashes; the same on the command line and in the HTTP API */
     const char *value; /* placeholder in the help; NULL for a flag */
     const char *help;
     enum dr_option_type type;
-    bool is_hidden; /* another option of the command does the same, or the kind refuses it */
+    bool is_hidden; /* the kind refuses it, with a reason */
     bool is_many;   /* may be repeated; its values become a list */
     bool is_required;
     bool is_required_unless_sharded; /* the catalog knows where a sharded table is */
@@ -87,20 +86,7 @@ struct dr_option {
     const char *key;   /* in the job: "where", or "tuning.rate"; NULL: the option sets no key */
     size_t at;         /* with DR_KEY_READ: the offset of its field in r->details */
     uint64_t min, max; /* with DR_KEY_READ: the bounds of a number */
-
-    const char *shown_as; /* the name for people, if that is another; both are accepted */
 };
-
-/* The name in help, completion and messages. */
-static inline const char *dr_option_shown(const struct dr_option *o)
-{
-    return o->shown_as != nullptr ? o->shown_as : o->name;
-}
-
-static inline bool dr_option_is_listed(const struct dr_option *o)
-{
-    return !o->is_hidden && o->type != DR_OPT_ALIAS;
-}
 
 /* Help and the web page show the common options first. */
 enum dr_option_rank { DR_OPTION_COMMON, DR_OPTION_RARE, DR_OPTION_TUNING, DR_OPTION_RANKS };
@@ -133,9 +119,8 @@ struct dr_form_route {
 
 /* The short form of a kind: a command that builds a job from its options and runs it. */
 struct dr_form {
-    const char *command;  /* one or two words */
-    const char *shown_as; /* the command for people, if that is another; both are accepted */
-    const char *summary;  /* one line, no full stop */
+    const char *command; /* one or two words */
+    const char *summary; /* one line, no full stop */
     const char *help;
     const struct dr_option *options;
     const char *name_key;  /* the job's key for a NAME after the command; NULL: it takes none */

@@ -20,9 +20,8 @@
      .key = "allow_triggers", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_TURN_OFF}, \
     {"allow-row-security", nullptr, "succeed even if row security shows this login no row", \
      DR_OPT_FLAG, .key = "allow_row_security", .traits = DR_KEY_PLAIN}, \
-    {"allow-misfits", nullptr, "also take rows that a rollback could not put back", \
-     DR_OPT_FLAG, .key = "allow_misfits", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_TURN_OFF, \
-     .shown_as = "allow-rejected"}, \
+    {"allow-rejected", nullptr, "also take rows that a rollback could not put back", \
+     DR_OPT_FLAG, .key = "allow_misfits", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_TURN_OFF}, \
     {"undo-without-triggers", nullptr, "let the undo disable triggers; writers wait for its batches", \
      DR_OPT_FLAG, .key = "undo_without_triggers", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_TURN_OFF}, \
     {"analyze", nullptr, "refresh the statistics of the changed tables at the end", DR_OPT_FLAG, \
@@ -51,8 +50,8 @@
      .key = "tuning.batch_target_ms"}, \
     {"per-node", "N", "steps at the same time on one node", DR_OPT_U64, \
      .key = "tuning.per_node"}, \
-    {"lanes", "N", "steps at the same time over all nodes, 0 for no limit", DR_OPT_U64, \
-     .key = "tuning.lanes", .shown_as = "concurrency"}, \
+    {"concurrency", "N", "steps at the same time over all nodes, 0 for no limit", DR_OPT_U64, \
+     .key = "tuning.lanes"}, \
     {"priority", "N", "-100 to 100, higher goes first", DR_OPT_I64, .key = "tuning.priority"}, \
     {"sleep-ratio", "R", "rest R times a batch's duration after it", DR_OPT_REAL, \
      .key = "tuning.sleep_ratio"}, \
@@ -127,8 +126,8 @@
     DR_OPTION_VERBOSE, \
     {"archive-days", "DAYS", "keep the archive this long (default 30)", DR_OPT_DAYS, \
      .key = "archive_days"}, \
-    {"drift", "R", "pause when the count exceeds the plan by this share; 0.5 is 50%", DR_OPT_REAL, \
-     .key = "drift", .shown_as = "max-overrun"}, \
+    {"max-overrun", "R", "pause when the count exceeds the plan by this share; 0.5 is 50%", DR_OPT_REAL, \
+     .key = "drift"}, \
     {"run-time", "DURATION", "stop after this long, such as 2h; drover run OP continues", \
      DR_OPT_DURATION, .key = "run_time"}, \
     {"note", "TEXT", "a remark that is stored with the operation", DR_OPT_TEXT, .key = "note"}, \

@@ -228,14 +228,9 @@ static void assert_options_are_sane(const struct dr_option *options, const char 
         }
         for (const struct dr_option *other = o + 1; other->name != nullptr; other++) {
             assert_string_not_equal(o->name, other->name);
-            if (dr_option_is_listed(o) && dr_option_is_listed(other)) {
-                assert_string_not_equal(dr_option_shown(o), dr_option_shown(other));
-            }
         }
         for (const struct dr_option *g = dr_global_options(); g->name != nullptr; g++) {
-            /* The flag of cleanup is older than the global --state, which takes a URL. */
-            const bool is_released = strcmp(of, "cleanup") == 0 && strcmp(o->name, "state") == 0;
-            if (options != dr_global_options() && strcmp(o->name, g->name) == 0 && !is_released) {
+            if (options != dr_global_options() && strcmp(o->name, g->name) == 0) {
                 print_error("%s: --%s is an option of all commands\n", of, o->name);
                 fail();
             }
@@ -335,9 +330,8 @@ static void the_manual_has_every_command_option_and_exit_code(void **state)
         (void)snprintf(heading, sizeof heading, ".SS \"%s", in_roff(c[i].name));
         assert_has(dr_str_text(&out), heading);
         for (const struct dr_option *o = c[i].options; o->name != nullptr; o++) {
-            (void)snprintf(heading, sizeof heading, "\\fB\\-\\-%s\\fR",
-                           in_roff(dr_option_shown(o)));
-            if (dr_option_is_listed(o)) {
+            (void)snprintf(heading, sizeof heading, "\\fB\\-\\-%s\\fR", in_roff(o->name));
+            if (!o->is_hidden) {
                 assert_has(dr_str_text(&out), heading);
             }
         }
@@ -390,8 +384,8 @@ static void completions_have_every_command_and_option(void **state)
             const char *second = strchr(c[i].name, ' ');
             assert_has(dr_str_text(&out), second != nullptr ? second + 1 : word);
             for (const struct dr_option *o = c[i].options; o->name != nullptr; o++) {
-                (void)snprintf(word, sizeof word, s == 2 ? " -l %s " : " --%s", dr_option_shown(o));
-                if (dr_option_is_listed(o)) {
+                (void)snprintf(word, sizeof word, s == 2 ? " -l %s " : " --%s", o->name);
+                if (!o->is_hidden) {
                     assert_has(dr_str_text(&out), word);
                 }
             }

@@ -132,7 +132,7 @@ static void wrong_command_lines_end_with_2_and_one_line(void **state)
     assert_int_equal(DRIVE("archive", "expire", "1", "--due"), 2);
     assert_int_equal(DRIVE("--log-level", "loud", "status"), 2);
     assert_int_equal(DRIVE("run", "1", "--dry-run"), 2);
-    assert_int_equal(DRIVE("purge", "--store", "memory:x"), 2);
+    assert_int_equal(DRIVE("purge", "--url", "memory:x"), 2);
     assert_has(message_text, "--database");
     assert_int_equal(DRIVE("completion", "tcsh"), 2);
     assert_int_equal(strchr(message_text, '\n') - message_text,
@@ -208,8 +208,8 @@ static void the_configuration_is_strict(void **state)
 static void an_empty_collection_name_never_means_all_of_them(void **state)
 {
     (void)state;
-    assert_int_equal(DRIVE("tenant", "drop", "--store", "memory:none", "--database", "acme",
-                           "--collection", "", "--dry-run"),
+    assert_int_equal(DRIVE("tenant", "drop", "--url", "memory:none", "--database", "acme",
+                           "--table", "", "--dry-run"),
                      4);
     assert_has(message_text, "--table");
 }
@@ -218,14 +218,14 @@ static void a_protected_name_is_refused_before_the_store_is_asked(void **state)
 {
     char config[160];
     (void)state;
-    assert_int_equal(DRIVE("tenant", "drop", "--store", "nosuch:x", "--database", "admin", "--yes"),
+    assert_int_equal(DRIVE("tenant", "drop", "--url", "nosuch:x", "--database", "admin", "--yes"),
                      3);
     assert_has(message_text, "protected");
     dr_copy_text(config, sizeof config, write_job("conf", "{\"protect\": [\"acm*\"]}"));
-    assert_int_equal(DRIVE("--config", config, "tenant", "drop", "--store", "nosuch:x",
-                           "--database", "acme", "--yes"),
+    assert_int_equal(DRIVE("--config", config, "tenant", "drop", "--url", "nosuch:x", "--database",
+                           "acme", "--yes"),
                      3);
-    assert_int_equal(DRIVE("tenant", "drop", "--store", "nosuch:x", "--database", "acme", "--yes"),
+    assert_int_equal(DRIVE("tenant", "drop", "--url", "nosuch:x", "--database", "acme", "--yes"),
                      4);
     assert_has(message_text, "nosuch");
     assert_false(is_there("data"));
@@ -268,11 +268,11 @@ static void a_plan_is_stored_approved_and_steered(void **state)
     assert_has(message_text, "planned");
     assert_int_equal(DRIVE("steps", "1", "--status", "nonsense"), 2);
     assert_int_equal(DRIVE("steps", "1", "--limit", "1"), 0);
-    assert_int_equal(DRIVE("submit", job, "--yes", "--json", "--key", "k"), 0);
+    assert_int_equal(DRIVE("submit", job, "--yes", "--json", "--idempotency-key", "k"), 0);
     assert_has(message_text, "\"operation\": 2");
-    assert_int_equal(DRIVE("submit", job, "--yes", "--json", "--key", "k"), 0);
+    assert_int_equal(DRIVE("submit", job, "--yes", "--json", "--idempotency-key", "k"), 0);
     assert_has(message_text, "\"operation\": 2");
-    assert_int_equal(DRIVE("pause", "2", "--reason", "lunch"), 0);
+    assert_int_equal(DRIVE("pause", "2", "--note", "lunch"), 0);
     assert_int_equal(DRIVE("explain", "2"), 0);
     assert_has(message_text, "lunch");
     assert_int_equal(DRIVE("tune", "2", "--rate", "77", "--quiet-hours", "08:00-09:00"), 0);
@@ -317,9 +317,9 @@ static void passwords_leave_the_command_line(void **state)
     assert_int_equal(strspn(word[10], "*"), strlen("mysql://r:hunter3@127.0.0.1:1/"));
     assert_string_equal(word[12], "stays");
     assert_null(strstr(message_text, "hunter"));
-    (void)DRIVE("tenant", "drop", "--store=redis://:hunter2@127.0.0.1:1", "--database", "a",
+    (void)DRIVE("tenant", "drop", "--url=redis://:hunter2@127.0.0.1:1", "--database", "a",
                 "--dry-run");
-    assert_non_null(strstr(word[3], "--store=***"));
+    assert_non_null(strstr(word[3], "--url=***"));
     assert_null(strstr(word[3], "hunter"));
     /* Without a password there is nothing to hide. */
     (void)DRIVE("sql", "purge", "--url", "sqlite:/nowhere.db", "--table", "t", "--where", "a = 1");

@@ -102,14 +102,14 @@ static void a_collection_is_created_with_the_options(void **state)
 {
     (void)state;
     fake_reset();
-    assert_int_equal(RUN("collection", "create", "a/b", "--shard-number", "3", "--sharding-method",
-                         "custom", "--replication-factor", "2", "--write-consistency", "1",
-                         "--vectors", "{\"size\":4}", "--timeout", "7"),
+    assert_int_equal(RUN("collection", "create", "a/b", "--shards", "3", "--sharding-method",
+                         "custom", "--rf", "2", "--write-consistency", "1", "--vectors",
+                         "{\"size\":4}", "--timeout", "7"),
                      DR_EXIT_INPUT); /* a slash cannot be in a name, and did not become a path */
     assert_int_equal(fake.calls, 0);
-    assert_int_equal(RUN("collection", "create", "a b", "--shard-number", "3", "--sharding-method",
-                         "custom", "--replication-factor", "2", "--write-consistency", "1",
-                         "--vectors", "{\"size\":4}", "--timeout", "7"),
+    assert_int_equal(RUN("collection", "create", "a b", "--shards", "3", "--sharding-method",
+                         "custom", "--rf", "2", "--write-consistency", "1", "--vectors",
+                         "{\"size\":4}", "--timeout", "7"),
                      DR_EXIT_DONE);
     assert_string_equal(output, "created\n");
     assert_fake("dr_cluster_create_collection", "a b",
@@ -117,7 +117,7 @@ static void a_collection_is_created_with_the_options(void **state)
                 "\"vectors\":{\"size\":4},\"write_consistency_factor\":1}");
     assert_int_equal(fake.timeout_ms, 7000);
     assert_int_equal(RUN("collection", "create", "c", "--sharding-method", "x"), DR_EXIT_USAGE);
-    assert_int_equal(RUN("collection", "create", "c", "--shard-number", "0"), DR_EXIT_USAGE);
+    assert_int_equal(RUN("collection", "create", "c", "--shards", "0"), DR_EXIT_USAGE);
     assert_int_equal(RUN("collection", "create", "c", "--vectors", "{"), DR_EXIT_INPUT);
     assert_int_equal(fake.calls, 1);
 }

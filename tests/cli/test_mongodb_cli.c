@@ -312,18 +312,18 @@ static void a_command_line_says_all_in_one_place(void **state)
     const char *path = write_file("c.json", LEAST "}");
     assert_int_equal(drive((const char *const[]){"drover", "mongodb", "drop", nullptr}), 2);
     assert_has(message_text, "--url");
-    assert_int_equal(DROP("--uri", NOBODY), 2);
+    assert_int_equal(DROP("--url", NOBODY), 2);
     assert_has(message_text, "--database");
     assert_int_equal(DROP("--config", path, "--database", "other"), 2);
     assert_has(message_text, "--database: with --config this is a key of the file");
     assert_int_equal(DROP("--config", path, "--filter", "{}"), 2);
     assert_int_equal(DROP("--config", path, "--live", "--dry-run"), 2);
     assert_has(message_text, "contradict");
-    assert_int_equal(DROP("--uri", NOBODY, "--database", "acme", "--live"), 2);
+    assert_int_equal(DROP("--url", NOBODY, "--database", "acme", "--live"), 2);
     assert_has(message_text, "--live");
-    assert_int_equal(DROP("--uri", NOBODY, "--database", "acme", "--rebalance-check", "2d"), 2);
+    assert_int_equal(DROP("--url", NOBODY, "--database", "acme", "--rebalance-check", "2d"), 2);
     assert_has(message_text, "--rebalance-check");
-    assert_int_equal(DROP("--uri", NOBODY, "--database", "acme", "--rebalance-check", "0"), 2);
+    assert_int_equal(DROP("--url", NOBODY, "--database", "acme", "--rebalance-check", "0"), 2);
     assert_int_equal(drive((const char *const[]){"drover", "mongodb", nullptr}), 2);
     assert_has(message_text, "drop");
     assert_int_equal(drive((const char *const[]){"drover", "help", "mongodb", "drop", nullptr}), 0);
@@ -339,30 +339,30 @@ static void wrong_input_ends_with_4(void **state)
     assert_int_equal(DROP("--config", write_file("c.json", "{")), 4);
     assert_int_equal(DROP("--config", write_file("c.json", LEAST ",\"colections\":[]}")), 4);
     assert_has(message_text, "colections");
-    assert_int_equal(DROP("--uri", NOBODY, "--database", "acme", "--filter", "{"), 4);
+    assert_int_equal(DROP("--url", NOBODY, "--database", "acme", "--filter", "{"), 4);
     assert_has(message_text, "--filter");
-    assert_int_equal(DROP("--uri", NOBODY, "--database", "acme", "--filter", "{\"a\":1}"), 4);
+    assert_int_equal(DROP("--url", NOBODY, "--database", "acme", "--filter", "{\"a\":1}"), 4);
     assert_names(message_text, "filter: *collection* 0");
-    assert_int_equal(DROP("--uri", NOBODY, "--database", "acme", "--write-concern", "{\"x\":1}"),
+    assert_int_equal(DROP("--url", NOBODY, "--database", "acme", "--write-concern", "{\"x\":1}"),
                      4);
     assert_has(message_text, "options.writeConcern");
-    assert_int_equal(DROP("--uri", "localhost", "--database", "acme"), 4);
+    assert_int_equal(DROP("--url", "localhost", "--database", "acme"), 4);
     assert_names(message_text, "\"localhost\"*\"stores\"");
-    assert_int_equal(DROP("--uri", "localhost:27017", "--database", "acme"), 4);
+    assert_int_equal(DROP("--url", "localhost:27017", "--database", "acme"), 4);
     assert_names(message_text, "mongodb://*mongodb+srv://");
 }
 
 static void guards_come_before_the_server(void **state)
 {
     (void)state;
-    assert_int_equal(DROP("--uri", NOBODY, "--database", "admin", "--yes"), 3);
+    assert_int_equal(DROP("--url", NOBODY, "--database", "admin", "--yes"), 3);
     assert_has(message_text, "protected");
     assert_int_equal(
-        DROP("--uri", NOBODY, "--database", "acme", "--collection", "c", "--filter", "{}", "--yes"),
+        DROP("--url", NOBODY, "--database", "acme", "--collection", "c", "--filter", "{}", "--yes"),
         3);
     assert_names(message_text, "filter*{}*acme.c");
     assert_int_equal(
-        DROP("--uri", NOBODY, "--database", "acme", "--status-database", "acme", "--yes"), 3);
+        DROP("--url", NOBODY, "--database", "acme", "--status-database", "acme", "--yes"), 3);
     assert_names(message_text, "status*database: \"acme\"");
 }
 
@@ -384,7 +384,7 @@ static void a_file_erases_only_when_it_says_so(void **state)
     assert_has(message_text, ": LIVE, started ");
     assert_int_not_equal(DROP("--config", write_file("c.json", live), "--yes", "--dry-run"), 0);
     assert_has(message_text, ": dry run, nothing is touched, started ");
-    assert_int_not_equal(DROP("--uri", NOBODY, "--database", "acme", "--yes"), 0);
+    assert_int_not_equal(DROP("--url", NOBODY, "--database", "acme", "--yes"), 0);
     assert_has(message_text, ": LIVE, started ");
 }
 

@@ -80,7 +80,7 @@ class Trial:
         if c["what"] == "create":
             return self.case.create_args(SHARDS, c["rf"], c["numbers"], *self.give_up)
         if c["what"] == "drop":
-            return ["table", "drop", Case.TABLE, "--hold", hold, *self.give_up, "--yes", "--quiet"]
+            return ["table", "drop", Case.TABLE, "--grace-period", hold, *self.give_up, "--yes", "--quiet"]
         return self.case.rebalance_args(*self.give_up, add=c.get("add", ()), remove=c.get("remove", ()), hold=hold)
 
     def start_dead(self):
@@ -159,7 +159,7 @@ class Trial:
 
     def clean_leftovers(self):
         if self.change["what"] == "give up":
-            self.drover.must("cleanup", "--clusters", "--yes")
+            self.drover.must("cleanup", "--leftovers", "--yes")
 
     def check_map(self, what, ended):
         now = self.layout()

@@ -182,7 +182,7 @@ class Trial:
                                     if node.number not in self.nursery.given_up))
 
     def is_clean(self):
-        self.drover.run("cleanup", "--clusters", "--yes")
+        self.drover.run("cleanup", "--leftovers", "--yes")
         node = self.case.node(4)
         return not (node.tables() or node.tables(True) or node.clusters())
 

@@ -91,7 +91,7 @@ echo "globex: checksums of all four shards unchanged"
 say "Second thoughts: everything back from the archive"
 "$drover" archive list
 "$drover" archive verify 1
-"$drover" rollback 1 --yes --reason "contract renewed" || [ $? = 10 ]
+"$drover" rollback 1 --yes --note "contract renewed" || [ $? = 10 ]
 sums 'acme.%' | cmp - "$dir/acme.before" || fail "the rollback did not bring every row back"
 sums 'globex.%' | cmp -s - "$dir/globex.before" || fail "the neighbour was touched"
 echo "acme: $(count acme) rows, SHA3-256 of all four shards as before the drop"

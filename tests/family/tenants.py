@@ -8,7 +8,7 @@ from harness import ALL, INNODB, KILLED, REFUSED, case, same
 
 
 def drop(site, *options, **more):
-    return site.drover("tenant", "drop", "--store", site.url, "--database", site.database, "--yes", *options, **more)
+    return site.drover("tenant", "drop", "--url", site.url, "--database", site.database, "--yes", *options, **more)
 
 
 def create_tangle(site):
@@ -74,11 +74,11 @@ def test_tangled_tables_go_without_an_archive(site):
 def test_a_table_outside_the_job_is_never_changed(site):
     site.sql("CREATE TABLE users (id int PRIMARY KEY); INSERT INTO users VALUES (1), (2);"
              "CREATE TABLE bills (u int REFERENCES users (id) ON DELETE CASCADE); INSERT INTO bills VALUES (1), (NULL)")
-    assert "bills" in drop(site, "--collection", "users", code=REFUSED)
+    assert "bills" in drop(site, "--table", "users", code=REFUSED)
     site.sql("DELETE FROM bills WHERE u = 1")
     before = site.content()
-    assert "bills" in drop(site, "--collection", "users", "--drop-when-empty", code=REFUSED)
-    drop(site, "--collection", "users")
+    assert "bills" in drop(site, "--table", "users", "--drop-when-empty", code=REFUSED)
+    drop(site, "--table", "users")
     same(site.content(), {**before, "users": []})
     roll_back(site, before)
 

@@ -38,14 +38,14 @@ function valueOf({type, repeatable, input}) {
   return input.value !== '' && (repeatable ? input.value.replace(/\n+$/, '').split('\n') : input.value);
 }
 
-function optionField({name, label, help, repeatable, required, input, offer}) {
+function optionField({name, help, repeatable, required, input, offer}) {
   const names = input.getAttribute('list') === 'stores' && session.stores.slice(0, NAMES_SHOWN).map(store => store.name).join(', ');
-  const hint = repeatable ? `${help.replace(/; (repeat it|may be repeated).*/, '')}; one per line` : [help.replace(/; also --.*/, ''), names && `; or a name: ${names}`];
-  return h('div', field([title(label), required && ' *'], input, [hint, name === 'where' && '; needed unless an age or a list chooses them']), offer);
+  const hint = repeatable ? `${help.replace(/; (repeat it|may be repeated).*/, '')}; one per line` : [help, names && `; or a name: ${names}`];
+  return h('div', field([title(name), required && ' *'], input, [hint, name === 'where' && '; needed unless an age or a list chooses them']), offer);
 }
 
 function optionsEditor({name: kind, command}, hasShardedTables) {
-  const options = command.options.filter(option => option.listed && !option.cli_only).map(option => {
+  const options = command.options.filter(option => !option.cli_only).map(option => {
     const required = option.required || (option.required_unless_sharded && !hasShardedTables);
     const asMatch = command.takes_match && option.name === 'filter' && {placeholder: 'COLUMN=VALUE', help: `${option.help}, or status=closed`, type: 'text'};
     return {...option, ...asMatch, required, input: inputFor({...option, ...asMatch, required})};
@@ -132,7 +132,7 @@ const hasShardedTables = async ({options}) => session.catalog && options.some(op
 export async function jobView({name}) {
   const choices = [...session.kinds.filter(kind => kind.command), {name: 'job file', summary: 'paste a job as JSON'}];
   const chosen = choices.find(kind => kind.name === name);
-  const label = kind => kind.command?.label ?? kind.name;
+  const label = kind => kind.command?.name ?? kind.name;
   if (chosen) {
     return [
       h('div.heading', h('div', h('h1', `New job: ${label(chosen)}`), h('small', capital(chosen.summary)))),

@@ -9,7 +9,7 @@ const WAIT_MS = 15000;
 
 const isTarget = ({name}) => ['table', 'collection', 'index'].includes(name);
 const takesTable = option => isTarget(option) || option.placeholder === 'TABLE';
-const takesColumn = ({name, placeholder}) => name === 'field' || /^(COL|FIELD)\b/.test(placeholder ?? '');
+const takesColumn = ({name, placeholder}) => name === 'column' || /^(COL|FIELD)\b/.test(placeholder ?? '');
 const firstLine = option => option?.input.value.split('\n')[0] ?? '';
 
 /** A field of several lines cannot have a datalist, so it gets buttons. */

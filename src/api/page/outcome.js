@@ -15,10 +15,10 @@ export const notRestored = ({items}) => items.conflicts + items.misfits + items.
 
 const valueText = value => h('code', inWords(value));
 
-/** What is selected comes first. A key whose option is shown under another name takes that name. */
+/** What is selected comes first. A key whose option has another name takes that name. */
 export function selectionFacts(selection, kind) {
   const options = session.kinds.find(({name}) => name === kind)?.command?.options ?? [];
-  const labelOf = key => title(options.find(option => option.key === key && option.label !== option.name)?.label ?? key);
+  const labelOf = key => title(options.find(option => option.key === key && !key.startsWith(option.name))?.name ?? key);
   const shown = (key, value) => (value === true ? 'yes' : valueText(STORE_KEYS.includes(key) && typeof value === 'string' ? storeName(value) : value));
   const rank = ([key]) => [...LEADING_KEYS, key].indexOf(key);
   return Object.entries(selection ?? {}).sort((a, b) => rank(a) - rank(b)).map(([key, value]) => [labelOf(key), shown(key, value)]);

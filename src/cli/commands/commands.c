@@ -24,28 +24,9 @@ constexpr int FORM_WORDS_MAX = 32;
      .key = "tuning.rate"}, \
     {"throttled", nullptr, "keep the operation's rate, sleep ratio and quiet hours while rolling back", \
      DR_OPT_FLAG, .key = "tuning.throttle_rollback"}
-#define OPT_REASON \
-    {"reason", "TEXT", "why, for status, explain and the audit log", \
-     .type = DR_OPT_TEXT, .shown_as = "note"}
-#define OPT_ROLLBACK \
-    {"dry-run", nullptr, "show what would come back and what would not; write nothing", \
-     .type = DR_OPT_FLAG}, \
-    {"url", "URL", "a new address or password for the same database", .type = DR_OPT_TEXT, \
-     .is_url = true}, \
-    {"same-database", nullptr, "accept --url although nothing shows that it is the same database", \
-     .type = DR_OPT_FLAG}, \
-    DR_OPTIONS_FIT, \
-    {"reset-options", nullptr, "forget the column and table options of earlier rollbacks", \
-     .type = DR_OPT_FLAG}, \
-    {"dest", "URL", "a new address or password for the history table", .type = DR_OPT_TEXT,        \
-     .is_url = true},                                                                              \
-    {"keep-dest", nullptr, "leave the history table as it is", .type = DR_OPT_FLAG},                  \
-    {"undo-later", nullptr, "also put back what later operations have deleted or changed", \
-     .type = DR_OPT_FLAG}, \
-    {"to", "STEP", "undo only the steps after this one", .type = DR_OPT_U64, \
-     .shown_as = "to-step"}, \
-    OPT_UNDO_SPEED, \
-    OPT_REASON
+#define OPT_NOTE \
+    {"note", "TEXT", "why, for status, explain and the audit log", \
+     .type = DR_OPT_TEXT}
 #define OPT_REMOTE \
     {"timeout", "DURATION", "how long to wait for the cluster (default 10s)", \
      .type = DR_OPT_DURATION}
@@ -83,7 +64,6 @@ static const struct dr_option run_options[] = {
 };
 static const struct dr_option submit_options[] = {
     DR_OPTIONS_IDEMPOTENCY,
-    {"key", "TEXT", "the same as --idempotency-key", .type = DR_OPT_ALIAS},
     DR_OPTION_VERBOSE,
     DR_OPTIONS_GUARDS,
     {},
@@ -117,8 +97,8 @@ static const struct dr_option serve_options[] = {
      "with --bootstrap: begin a cluster only if these peers answer and have none",
      .type = DR_OPT_TEXT},
     {"join", "URL", "join the cluster of the peer at this URL", .type = DR_OPT_TEXT},
-    {"api-uri", "URL", "how other peers reach this API (default http:// and --listen)",
-     .type = DR_OPT_TEXT, .shown_as = "api-url"},
+    {"api-url", "URL", "how other peers reach this API (default http:// and --listen)",
+     .type = DR_OPT_TEXT},
     {"peer-token-file", "FILE", "read the token for requests between peers from this file",
      .type = DR_OPT_TEXT},
     {"points-store", "URL",
@@ -138,11 +118,9 @@ static const struct dr_option serve_options[] = {
 
 static const struct dr_option remote_options[] = {OPT_REMOTE, {}};
 static const struct dr_option collection_create_options[] = {
-    {"shard-number", "N", "number of shards; with custom sharding, per key", .type = DR_OPT_U64,
-     .shown_as = "shards"},
+    {"shards", "N", "number of shards; with custom sharding, per key", .type = DR_OPT_U64},
     {"sharding-method", "auto|custom", "default auto", .type = DR_OPT_TEXT},
-    {"replication-factor", "N", "replicas of a shard (default 1)", .type = DR_OPT_U64,
-     .shown_as = "rf"},
+    {"rf", "N", "replicas of a shard (default 1)", .type = DR_OPT_U64},
     {"write-consistency", "N", "replicas that must confirm a write (default 1)",
      .type = DR_OPT_U64},
     {"vectors", "JSON", "the vectors' settings, such as {\"size\": 4, \"distance\": \"Dot\"}",
@@ -170,19 +148,19 @@ static const struct dr_option collection_keys_options[] = {
     {},
 };
 
-static const struct dr_option reason_options[] = {OPT_REASON, {}};
+static const struct dr_option note_options[] = {OPT_NOTE, {}};
 static const struct dr_option stop_options[] = {
-    {"now", nullptr, "also roll back what was done", .type = DR_OPT_FLAG, .shown_as = "rollback"},
+    {"rollback", nullptr, "also roll back what was done", .type = DR_OPT_FLAG},
     OPT_UNDO_SPEED,
-    OPT_REASON,
+    OPT_NOTE,
     {},
 };
 static const struct dr_option tune_options[] = {
     DR_OPTIONS_SPEED,
     {"max-items", "N", "pause beyond N items, 0 for no limit", DR_OPT_U64,
      .key = "tuning.max_items"},
-    {"fence-ms", "MS", "the longest that the switch of an SQL table may block writes", DR_OPT_MS,
-     .key = "tuning.fence_ms", .shown_as = "write-pause-ms"},
+    {"write-pause-ms", "MS", "the longest that the switch of an SQL table may block writes",
+     DR_OPT_MS, .key = "tuning.fence_ms"},
     {},
 };
 static const struct dr_option retry_options[] = {
@@ -214,13 +192,11 @@ static const struct dr_option cleanup_options[] = {
     {"older-than", "AGE", "remove operations that ended this long ago (default 30d)",
      .type = DR_OPT_DURATION},
     {"leftovers", nullptr, "leftovers of moves and creations, older than 1h", .type = DR_OPT_FLAG},
-    {"clusters", nullptr, "the same as --leftovers", .type = DR_OPT_ALIAS},
     {"failed", nullptr, "roll back and remove failed table operations, older than 1d",
      .type = DR_OPT_FLAG},
-    {"groups", nullptr, "the same as --failed", .type = DR_OPT_ALIAS},
     {"queue", nullptr, "ended operations and their steps, older than 7d", .type = DR_OPT_FLAG},
-    {"state", nullptr, "audit and history of removed operations, older than 30d",
-     .type = DR_OPT_FLAG, .shown_as = "history"},
+    {"history", nullptr, "audit and history of removed operations, older than 30d",
+     .type = DR_OPT_FLAG},
     {"archives", nullptr, "expired archives", .type = DR_OPT_FLAG},
     {"all", nullptr, "leftovers, failed and ended operations, history and archives",
      .type = DR_OPT_FLAG},
@@ -228,8 +204,26 @@ static const struct dr_option cleanup_options[] = {
      .type = DR_OPT_U64},
     {},
 };
-static const struct dr_option rollback_options[] = {OPT_ROLLBACK, {}};
-static const struct dr_option archive_restore_options[] = {DR_OPTIONS_RESTORE, OPT_ROLLBACK, {}};
+static const struct dr_option rollback_options[] = {
+    {"dry-run", nullptr, "show what would come back and what would not; write nothing",
+     .type = DR_OPT_FLAG},
+    {"url", "URL", "a new address or password for the same database", .type = DR_OPT_TEXT,
+     .is_url = true},
+    {"same-database", nullptr, "accept --url although nothing shows that it is the same database",
+     .type = DR_OPT_FLAG},
+    DR_OPTIONS_FIT,
+    {"reset-options", nullptr, "forget the column and table options of earlier rollbacks",
+     .type = DR_OPT_FLAG},
+    {"dest", "URL", "a new address or password for the history table", .type = DR_OPT_TEXT,
+     .is_url = true},
+    {"keep-dest", nullptr, "leave the history table as it is", .type = DR_OPT_FLAG},
+    {"undo-later", nullptr, "also put back what later operations have deleted or changed",
+     .type = DR_OPT_FLAG},
+    {"to-step", "STEP", "undo only the steps after this one", .type = DR_OPT_U64},
+    OPT_UNDO_SPEED,
+    OPT_NOTE,
+    {},
+};
 static const struct dr_option migrate_options[] = {
     {"dry-run", nullptr, "check the state and the bucket, and show what would be moved",
      .type = DR_OPT_FLAG},
@@ -265,7 +259,7 @@ static const struct dr_option policy_runs_options[] = {
 static const struct dr_option policy_pause_options[] = {
     {"all", nullptr, "all policies, except those that a rollback has suspended",
      .type = DR_OPT_FLAG},
-    OPT_REASON,
+    OPT_NOTE,
     {},
 };
 static const struct dr_option policy_report_options[] = {
@@ -276,7 +270,7 @@ static const struct dr_option policy_report_options[] = {
     {"output", "FILE", "write it there instead of to standard output", .type = DR_OPT_TEXT},
     {},
 };
-static const struct dr_option policy_approve_options[] = {OPT_REASON, {}};
+static const struct dr_option policy_approve_options[] = {OPT_NOTE, {}};
 static const struct dr_option import_options[] = {
     {"dry-run", nullptr, "check the archives and show what would be imported", .type = DR_OPT_FLAG},
     {},
@@ -410,17 +404,17 @@ static const struct dr_command other_commands[] = {
      no_options, .action = dr_cli_report, .prints_advice = true,
      .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"pause", "OP", 1, 1, "pause after the current batch",
-     "Takes effect within one batch or one second. Continue with drover resume OP.", reason_options,
+     "Takes effect within one batch or one second. Continue with drover resume OP.", note_options,
      .action = dr_cli_pause, .last = {DR_USES_OPEN}, .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
     {"resume", "OP", 1, 1, "continue after a pause or a stop",
      "The process that owns the data folder continues the work. If there is none, use drover run "
      "OP.",
-     reason_options, .action = dr_cli_resume, .last = {DR_USES_RESUMABLE},
+     note_options, .action = dr_cli_resume, .last = {DR_USES_RESUMABLE},
      .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
     {"stop", "OP", 1, 1, "stop an operation; with --rollback, also roll it back",
      "Finishes the current batch and cancels the remaining steps. What was deleted stays deleted, "
      "and drover run OP can still continue. --rollback also puts everything back.",
-     stop_options, .action = dr_cli_stop_op, .last = {DR_USES_OPEN, .other_options = "now"},
+     stop_options, .action = dr_cli_stop_op, .last = {DR_USES_OPEN, .other_options = "rollback"},
      .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
     {"rollback", "OP", 1, 1, "put everything back",
      "Stops the operation, puts every item back from the archive, and checks it. An item whose "
@@ -567,12 +561,6 @@ static const struct dr_command other_commands[] = {
      no_options, .action = dr_cli_archive_conflicts,
      .last = {DR_USES_UNDONE_OR_RESTORE, DR_PASSES_UNUSABLE},
      .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
-    {"archive restore", "OP [COLUMN=VALUE...]", 1, 1,
-     "the same as rollback, or with a selection as restore",
-     "See drover help rollback and drover help restore.", archive_restore_options,
-     .is_hidden = true, .action = dr_cli_archive_restore,
-     .last = {DR_USES_CHANGES, DR_PASSES_ITS_RESTORES, "table filter key into", DR_USES_ARCHIVE},
-     .reach.way = DR_WAY_ROUTE},
     {"archive import", "[PATH]", 0, 1, "make archives known again after a lost data folder",
      "Copies the archives at PATH into the data folder, so that their operations can be rolled "
      "back. "
@@ -730,8 +718,7 @@ static struct dr_command command_of(const struct dr_kind *kind)
     const struct dr_form *form = kind->form;
     const uint32_t words = form->name_key != nullptr ? 1 : 0;
     return (struct dr_command){
-        .name = form->shown_as != nullptr ? form->shown_as : form->command,
-        .sent_as = form->shown_as != nullptr ? form->command : nullptr,
+        .name = form->command,
         .args = words == 0                   ? ""
                 : form->name_word != nullptr ? form->name_word
                                              : "NAME",

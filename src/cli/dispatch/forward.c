@@ -8,7 +8,6 @@
 #include "cli/output/output.h"
 #include "cli/remote/remote.h"
 #include "cli/work/work.h"
-#include "engine/draft.h"
 #include "management/report.h"
 
 /* --- the arguments ---------------------------------------------------------------------------- */
@@ -23,22 +22,11 @@ static bool is_forwarded(const struct dr_cli *c, const struct dr_option *o)
     return c->command->reach.way != DR_WAY_JOB || !(o->is_url || o->is_many);
 }
 
-/* Every release knows an option's name. If that states a unit which the user's spelling lacked, the
- * alias is sent, so that the daemon's plan warns of a bare number. */
-static const char *name_for_daemon(const struct dr_given *given)
-{
-    const struct dr_option *o = given->option;
-    const bool adds_unit =
-        !given->has_unit_in_name && dr_option_names_unit(o->name, strlen(o->name));
-    return adds_unit && o[1].type == DR_OPT_ALIAS ? o[1].name : o->name;
-}
-
 /* NULL if an argument is not valid UTF-8. */
 static json_t *arguments_of(const struct dr_cli *c)
 {
     json_t *list = json_array();
-    const char *command = c->command->sent_as != nullptr ? c->command->sent_as : c->command->name;
-    for (const char *name = command; *name != '\0'; name += strspn(name, " ")) {
+    for (const char *name = c->command->name; *name != '\0'; name += strspn(name, " ")) {
         const size_t length = strcspn(name, " ");
         dr_json_push(&list, json_stringn(name, length));
         name += length;
@@ -46,7 +34,7 @@ static json_t *arguments_of(const struct dr_cli *c)
     for (uint32_t i = 0; i < c->args->given_count; i++) {
         const struct dr_given *given = &c->args->given[i];
         if (is_forwarded(c, given->option)) {
-            dr_json_push(&list, json_sprintf("--%s%s%s", name_for_daemon(given),
+            dr_json_push(&list, json_sprintf("--%s%s%s", given->option->name,
                                              given->text != nullptr ? "=" : "",
                                              given->text != nullptr ? given->text : ""));
         }
@@ -93,27 +81,16 @@ static enum dr_code write_report(struct dr_cli *c, const json_t *output, enum dr
     return rc;
 }
 
-/* Adds the width for tables. An older daemon refuses that before it does anything, and is asked
- * again without it. */
-static enum dr_code send_with_width(struct dr_cli *c, const struct dr_cli_request *request,
+/* Adds the width for tables. */
+static enum dr_code send_with_width(struct dr_cli *c, struct dr_cli_request request,
                                     json_t **output_out, struct dr_err *err)
 {
-    if (dr_layout_line_width() == 0) {
-        return dr_cli_request(c, request, output_out, err);
+    DR_AUTO(json) json_t *body = json_copy((json_t *)request.body);
+    if (dr_layout_line_width() > 0) {
+        DR_TRY(dr_json_set(body, "width", json_integer((json_int_t)dr_layout_line_width()), err));
     }
-    DR_AUTO(json) json_t *body = json_copy((json_t *)request->body);
-    struct dr_cli_request with_width = *request;
-    DR_TRY(dr_json_set(body, "width", json_integer((json_int_t)dr_layout_line_width()), err));
-    with_width.body = body;
-    const enum dr_code rc = dr_cli_request(c, &with_width, output_out, err);
-    if (rc != DR_INPUT ||
-        !dr_json_has_text(json_object_get(*output_out, "error"), "field", "width")) {
-        return rc;
-    }
-    json_decref(*output_out);
-    *output_out = nullptr;
-    dr_err_clear(err);
-    return dr_cli_request(c, request, output_out, err);
+    request.body = body;
+    return dr_cli_request(c, &request, output_out, err);
 }
 
 enum dr_code dr_cli_call(struct dr_cli *c, const json_t *body, json_t **output_out, int *exit_out,
@@ -127,7 +104,7 @@ enum dr_code dr_cli_call(struct dr_cli *c, const json_t *body, json_t **output_o
         .is_repeatable = true,
         .is_slow =
             !has_ended && (c->command->reach.is_heavy || dr_command_is(c->command, "rollback"))};
-    enum dr_code rc = send_with_width(c, &request, output_out, err);
+    enum dr_code rc = send_with_width(c, request, output_out, err);
     if ((rc == DR_OK || rc == DR_NOT_FOUND) && !c->has_commands) {
         c->error_source = DR_AT_STORE;
         return dr_fail(
@@ -159,14 +136,12 @@ enum dr_code dr_cli_call_about(struct dr_cli *c, json_t *body, const char *stage
     return about == nullptr ? dr_fail_text(err) : dr_cli_call(c, about, &output, exit_out, err);
 }
 
-/* --- following -------------------------------------------------------------------------------- */
-
 /* --- a whole command -------------------------------------------------------------------------- */
 
 /* Whether the daemon may start work that this command then follows. */
 static bool may_start_work(const struct dr_cli *c)
 {
-    const bool is_stop_now = dr_command_is(c->command, "stop") && dr_args_has(c->args, "now");
+    const bool is_stop_now = dr_command_is(c->command, "stop") && dr_args_has(c->args, "rollback");
     return !c->is_dry_run &&
            (is_stop_now || dr_command_is(c->command, "run") ||
             dr_command_is(c->command, "rollback") || dr_command_is(c->command, "policy run"));

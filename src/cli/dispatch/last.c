@@ -139,7 +139,7 @@ static struct dr_last rule_of(const struct dr_cli *c)
     const struct dr_last *rule = &c->command->last;
     for (uint32_t i = 0; rule->other_options != nullptr && i < c->args->given_count; i++) {
         if (dr_is_listed(c->args->given[i].option->name, rule->other_options)) {
-            return (struct dr_last){.uses = rule->other_uses};
+            return (struct dr_last){};
         }
     }
     return *rule;

@@ -52,7 +52,7 @@ static enum dr_code check_options(struct dr_cli *c, struct dr_args *args, struct
         char what[WHAT_BYTES];
         struct dr_access_rule rule;
         const struct dr_given given = args->given[i];
-        (void)snprintf(what, sizeof what, "--%s", dr_option_shown(given.option));
+        (void)snprintf(what, sizeof what, "--%s", given.option->name);
         if (find_rule(c, &given, &rule)) {
             args->given[kept++] = given;
             DR_TRY(dr_access_check_text(c->served->call, &rule, what, given.text, err));

@@ -76,14 +76,14 @@ static void add_shell_options(const char *command, const struct dr_option *optio
     const char *space = command[0] != '\0' ? " " : "";
     dr_str_addf(out, "    '%s%s -') REPLY='", space, command);
     for (const struct dr_option *o = options; o->name != nullptr; o++) {
-        if (dr_option_is_listed(o)) {
-            dr_str_addf(out, " --%s", dr_option_shown(o));
+        if (!o->is_hidden) {
+            dr_str_addf(out, " --%s", o->name);
         }
     }
     dr_str_add(out, "' ;;\n");
     for (const struct dr_option *o = options; o->name != nullptr; o++) {
-        if (o->value != nullptr && dr_option_is_listed(o)) {
-            dr_str_addf(out, "    '%s%s --%s') ", space, command, dr_option_shown(o));
+        if (o->value != nullptr && !o->is_hidden) {
+            dr_str_addf(out, "    '%s%s --%s') ", space, command, o->name);
             add_shell_reply(o->value, out);
         }
     }
@@ -169,11 +169,11 @@ static void add_fish_options(const char *command, const struct dr_option *option
                              struct dr_str *out)
 {
     for (const struct dr_option *o = options; o->name != nullptr; o++) {
-        if (!dr_option_is_listed(o)) {
+        if (o->is_hidden) {
             continue;
         }
         dr_str_addf(out, "complete -c drover -n '__drover_starts drover %s' -l %s", command,
-                    dr_option_shown(o));
+                    o->name);
         if (o->value != nullptr) {
             dr_str_add(out, " -r");
             add_fish_values(o->value, out);

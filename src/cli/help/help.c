@@ -34,8 +34,8 @@ static void add_item(const char *name, const char *meaning, struct dr_str *out)
 static void add_option(const struct dr_option *o, struct dr_str *out)
 {
     char left[64];
-    (void)snprintf(left, sizeof left, "--%s%s%s", dr_option_shown(o),
-                   o->value != nullptr ? " " : "", o->value != nullptr ? o->value : "");
+    (void)snprintf(left, sizeof left, "--%s%s%s", o->name, o->value != nullptr ? " " : "",
+                   o->value != nullptr ? o->value : "");
     add_item(left, o->help, out);
 }
 
@@ -65,7 +65,7 @@ const struct dr_option *dr_help_next_option(const struct dr_option *options,
     size_t next_order = SIZE_MAX;
     for (const struct dr_option *o = options; o->name != nullptr; o++) {
         const size_t order = order_in(options, o);
-        if (dr_option_is_listed(o) && order >= from && order < next_order) {
+        if (!o->is_hidden && order >= from && order < next_order) {
             next = o;
             next_order = order;
         }
@@ -216,24 +216,14 @@ void dr_help_command(const struct dr_command *command, struct dr_str *out)
                                                        : "");
 }
 
-/* "names" has the shown name first. */
 static json_t *options_json(const struct dr_option *options)
 {
     json_t *list = json_array();
     for (const struct dr_option *o = dr_help_next_option(options, nullptr); o != nullptr;
          o = dr_help_next_option(options, o)) {
-        json_t *names = json_pack("[s, s*]", dr_option_shown(o), o->shown_as ? o->name : nullptr);
-        for (const struct dr_option *alias = o + 1; alias->type == DR_OPT_ALIAS; alias++) {
-            dr_json_push(&names, json_string(alias->name));
-        }
-        for (const char *const *other = dr_option_url_names; *other != nullptr; other++) {
-            if (dr_option_find(options, *other) == o && strcmp(*other, o->name) != 0) {
-                dr_json_push(&names, json_string(*other));
-            }
-        }
-        dr_json_push(&list, json_pack("{s:o, s:s?, s:s, s:s?, s:b}", "names", names, "placeholder",
-                                      o->value, "help", o->help, "key", o->key, "required",
-                                      o->is_required));
+        dr_json_push(&list, json_pack("{s:[s], s:s?, s:s, s:s?, s:b}", "names", o->name,
+                                      "placeholder", o->value, "help", o->help, "key", o->key,
+                                      "required", o->is_required));
     }
     return list;
 }
@@ -247,9 +237,8 @@ static json_t *command_json(const struct dr_task_entry *entry)
             dr_json_push(&examples, json_pack("[s, s]", example.sentence, example.command));
         }
     }
-    json_t *names = json_pack("[s, s*]", c->name, c->sent_as);
-    return json_pack("{s:s, s:o, s:s, s:s, s:s, s:s, s:s?, s:o, s:o}", "name", c->name, "names",
-                     names, "group", entry->heading, "arguments", c->args, "summary", c->summary,
+    return json_pack("{s:s, s:[s], s:s, s:s, s:s, s:s, s:s?, s:o, s:o}", "name", c->name, "names",
+                     c->name, "group", entry->heading, "arguments", c->args, "summary", c->summary,
                      "help", c->help, "kind", c->kind != nullptr ? c->kind->name : nullptr,
                      "examples", examples, "options", options_json(c->options));
 }

@@ -113,7 +113,7 @@ static void add_roff_options(const struct dr_option *options, struct dr_str *out
     for (const struct dr_option *o = dr_help_next_option(options, nullptr); o != nullptr;
          o = dr_help_next_option(options, o)) {
         char name[64];
-        (void)snprintf(name, sizeof name, "--%s", dr_option_shown(o));
+        (void)snprintf(name, sizeof name, "--%s", o->name);
         add_roff_item(name, o->value, o->help, out);
     }
 }

@@ -38,7 +38,7 @@ bool dr_cli_names_operation(const struct dr_cli *c)
 struct dr_cli_reason dr_cli_reason(const struct dr_cli *c)
 {
     struct dr_cli_reason shown = {};
-    const char *given = dr_args_text(c->args, "reason", "");
+    const char *given = dr_args_text(c->args, "note", "");
     (void)dr_secret_hide(given, strlen(given), shown.text, sizeof shown.text);
     return shown;
 }

@@ -13,7 +13,7 @@
 
 constexpr int STEPS_SHOWN_DEFAULT = 20;
 
-/* An older client shows only the message. */
+/* A caller of POST /commands may show only the message, so that lists the refusals too. */
 static void collect_refusals(struct dr_cli *c, struct dr_prepared *p, struct dr_err *err)
 {
     DR_AUTO(json) json_t *refusals = dr_refusals_collect(&c->config.rules, &c->context, p, err);
@@ -61,11 +61,11 @@ enum dr_code dr_cli_prepare(struct dr_cli *c, json_t *job, const char *name,
     return DR_OK;
 }
 
-/* The fields that --save and --rehearse add to a plan. A rehearsal prints its plan only when
+/* The fields that --save and --trial add to a plan. A rehearsal prints its plan only when
  * nothing is due. NULL if a text is not UTF-8. */
 static json_t *outcome_json(const struct dr_cli *c, int64_t op_id)
 {
-    if (dr_args_has(c->args, "rehearse")) {
+    if (dr_args_has(c->args, "trial")) {
         return json_pack("{s:n, s:i, s:i, s:i, s:i, s:[]}", "operation", "undone", 0, "differing",
                          0, "forward_us", 0, "undo_us", 0, "differences");
     }
@@ -193,7 +193,7 @@ enum dr_code dr_cli_try_job(struct dr_cli *c, json_t *job, const char *name, int
     DR_AUTO(prepared) struct dr_prepared p = {};
     dr_mono_ms begin = dr_mono_now();
     DR_TRY(dr_cli_prepare(c, job, name, &p, err));
-    if (dr_args_has(c->args, "rehearse") && !dr_job_is_nothing_due(&p)) {
+    if (dr_args_has(c->args, "trial") && !dr_job_is_nothing_due(&p)) {
         return dr_cli_rehearse(c, &p, exit_out, err);
     }
     const enum dr_code rc = show_dry_run(c, &p, begin, err);

@@ -29,7 +29,7 @@ DR_MUST enum dr_code dr_cli_store_plan(struct dr_cli *c, const struct dr_prepare
                                        struct dr_err *err);
 DR_MUST enum dr_code dr_cli_show_plan(struct dr_cli *c, json_t *job, const char *name,
                                       struct dr_err *err);
-/* --dry-run and --rehearse, which store no operation. */
+/* --dry-run and --trial, which store no operation. */
 DR_MUST enum dr_code dr_cli_try_job(struct dr_cli *c, json_t *job, const char *name, int *exit_out,
                                     struct dr_err *err);
 

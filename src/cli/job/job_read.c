@@ -21,7 +21,7 @@ static enum dr_code read_option(const struct dr_args *a, const struct dr_given *
     }
     enum dr_code rc = dr_cli_read_names(dr_draft_list(values, o), err);
     if (rc != DR_OK) {
-        dr_wrap(err, "--%s", dr_option_shown(o));
+        dr_wrap(err, "--%s", o->name);
     }
     return rc;
 }

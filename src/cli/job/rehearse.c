@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Runs --rehearse, which tests a plan's rollback, and prints the result. */
+/* Runs --trial, which tests a plan's rollback, and prints the result. */
 #include <stdio.h>
 
 #include "cli/job/job_private.h"

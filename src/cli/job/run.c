@@ -142,7 +142,7 @@ enum dr_code dr_cli_run_job(struct dr_cli *c, json_t *job, const char *name, int
         return c->is_dry_run ? dr_cli_plan_there(c, job, name, exit_out, err)
                              : dr_cli_run_there(c, job, name, exit_out, err);
     }
-    if (c->is_dry_run || dr_args_has(c->args, "rehearse")) {
+    if (c->is_dry_run || dr_args_has(c->args, "trial")) {
         return dr_cli_try_job(c, job, name, exit_out, err);
     }
     const bool expires_archives = may_expire_archives(job);

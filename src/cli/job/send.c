@@ -14,8 +14,6 @@
 #include "engine/operation/show.h"
 #include "sql/db/sqldb_url.h"
 
-constexpr size_t WHAT_BYTES = 512;
-
 static bool is_header_value(const char *text)
 {
     const char *at = text;
@@ -47,7 +45,7 @@ static enum dr_code check_job(struct dr_cli *c, json_t *job, const char *name, s
 {
     DR_AUTO(prepared) struct dr_prepared p = {};
     const char *key = dr_cli_idempotency_key(c);
-    if (dr_args_has(c->args, "rehearse")) {
+    if (dr_args_has(c->args, "trial")) {
         return dr_fail(err, DR_USAGE,
                        "--trial cannot be used with a daemon: it runs the steps in the "
                        "command's own process");
@@ -65,28 +63,6 @@ static enum dr_code check_job(struct dr_cli *c, json_t *job, const char *name, s
         return DR_OK;
     }
     return dr_cli_parse_job(c, job, name, &p, err);
-}
-
-static enum dr_code confirm_request(struct dr_cli *c, const struct dr_request *r,
-                                    struct dr_err *err)
-{
-    char what[WHAT_BYTES];
-    DR_AUTO(json) json_t *summary = nullptr;
-    struct dr_op op = {};
-    dr_copy_text(op.target, sizeof op.target, dr_request_target(r));
-    DR_TRY(dr_plan_scope_of_request(r, &summary, err));
-    dr_cli_recall_plan(c, summary);
-    (void)snprintf(what, sizeof what, "This is %s of %s, at the daemon.",
-                   dr_kinds_shown(r->kind->name), op.target);
-    return dr_cli_confirm_op(c, what, &op, err);
-}
-
-/* For a daemon of an older version, which shows no plan: the question shows what the job says. */
-static enum dr_code confirm_job(struct dr_cli *c, json_t *job, const char *name, struct dr_err *err)
-{
-    DR_AUTO(prepared) struct dr_prepared p = {};
-    DR_TRY(dr_cli_parse_job(c, job, name, &p, err));
-    return confirm_request(c, p.request, err);
 }
 
 /* Release *output_out in any case. */
@@ -118,9 +94,6 @@ static enum dr_code confirm_plan(struct dr_cli *c, json_t *job, const char *name
     enum dr_code rc = call_with_job(c, job, name, &output, &exit_code, err);
     if (json_is_object(json_object_get(output, "question"))) {
         rc = dr_cli_answer_question(c, output, err);
-    } else if (rc == DR_UNSUPPORTED && c->is_server_reached && !c->has_commands) {
-        dr_err_clear(err);
-        rc = confirm_job(c, job, name, err);
     } else {
         *is_due_out = json_is_integer(json_object_get(output, "follow")); /* a repeat */
     }
@@ -163,7 +136,7 @@ static enum dr_code post_job(struct dr_cli *c, json_t *job, json_t **op_out, str
         (void)json_object_set_new(*op_out, "repeated", json_false());
     }
     if (id_of(*op_out) != 0) {
-        return c->has_commands ? say_stored(c, id_of(*op_out), err) : DR_OK;
+        return say_stored(c, id_of(*op_out), err);
     }
     DR_TRY(dr_cli_report_nothing_due(c, *op_out, (uint64_t)(dr_mono_now() - begin), err));
     return dr_cli_say_nothing_due(c, *op_out, err);
@@ -201,25 +174,6 @@ enum dr_code dr_cli_submit_there(struct dr_cli *c, json_t *job, const char *name
     return DR_OK;
 }
 
-/* A daemon of an older version does not print the ending. */
-static enum dr_code conclude_here(struct dr_cli *c, json_t *answer, int *exit_out,
-                                  struct dr_err *err)
-{
-    char count[32];
-    struct dr_op op;
-    DR_TRY(dr_cli_op_of_json(answer, &op, err));
-    dr_cli_say(c, "operation %lld at the daemon is %s: %s %s done%s%s", (long long)op.id,
-               dr_op_status_name(op.status), dr_human_count(op.items_done, count, sizeof count),
-               dr_kinds_words(dr_json_get_string(answer, "kind"))->items,
-               op.request_reason[0] != '\0' ? "; " : "", op.request_reason);
-    *exit_out = (int)dr_exit_of_op(&op, false);
-    DR_TRY(c->is_json ? dr_cli_put_json(json_incref(answer), err) : DR_OK);
-    if (dr_args_has(c->args, "report")) {
-        return dr_fail(err, DR_UNSUPPORTED, "--report: this daemon is too old to send a report");
-    }
-    return DR_OK;
-}
-
 enum dr_code dr_cli_run_there(struct dr_cli *c, json_t *job, const char *name, int *exit_out,
                               struct dr_err *err)
 {
@@ -231,9 +185,6 @@ enum dr_code dr_cli_run_there(struct dr_cli *c, json_t *job, const char *name, i
         return DR_OK;
     }
     DR_TRY(dr_cli_follow_there(c, id, true, &op, err));
-    if (!c->has_commands) {
-        return conclude_here(c, op, exit_out, err);
-    }
     DR_TRY(dr_cli_call_body(c, &body, err));
     return dr_cli_call_about(c, body, "ended", id, exit_out, err);
 }

@@ -41,13 +41,13 @@ struct nearest {
     bool is_sure;
 };
 
-static void consider(const char *word, const char *name, const char *shown, struct nearest *n)
+static void consider(const char *word, const char *name, struct nearest *n)
 {
     const unsigned score = dr_suggest_score(word, name);
     if (score < n->score) {
         *n = (struct nearest){.score = score, .is_sure = true};
-        dr_copy_text(n->name, sizeof n->name, shown);
-    } else if (score == n->score && strcmp(shown, n->name) != 0) {
+        dr_copy_text(n->name, sizeof n->name, name);
+    } else if (score == n->score && strcmp(name, n->name) != 0) {
         n->is_sure = false;
     }
 }
@@ -82,7 +82,7 @@ static enum dr_code unknown_verb(const char *group, const char *verb, const char
             }
         }
         if (own != nullptr) {
-            consider(verb, own, own, &near);
+            consider(verb, own, &near);
         }
     }
     if (near.is_sure) {
@@ -121,7 +121,7 @@ enum dr_code dr_command_unknown(const char *const *word, uint32_t word_count, st
         } else if (verb != nullptr && strcmp(verb, first) == 0) {
             dr_str_addf(&owners, "%sdrover %s", owners.len > 0 ? " or " : "", c[i].name);
         }
-        consider(first, other, other, &near);
+        consider(first, other, &near);
     }
     if (verbs.len > 0) {
         return word_count > 1
@@ -146,12 +146,11 @@ enum dr_code dr_command_unknown(const char *const *word, uint32_t word_count, st
 
 /* --- options ---------------------------------------------------------------------------------- */
 
-static const struct dr_option *find_shown(const struct dr_command *command,
-                                          const struct dr_option *global, const char *name)
+static const struct dr_option *find_option(const struct dr_command *command,
+                                           const struct dr_option *global, const char *name)
 {
     const struct dr_option *o = dr_option_find(command->options, name);
-    o = o != nullptr ? o : dr_option_find(global, name);
-    return o != nullptr && strcmp(dr_option_shown(o), name) == 0 ? o : nullptr;
+    return o != nullptr ? o : dr_option_find(global, name);
 }
 
 static bool find_guess(const struct dr_command *command, const struct dr_option *global,
@@ -159,7 +158,7 @@ static bool find_guess(const struct dr_command *command, const struct dr_option 
 {
     while (next_guess(word, g)) {
         if (dr_starts_with(g->condition, "--")
-                ? find_shown(command, global, g->condition + 2) != nullptr
+                ? find_option(command, global, g->condition + 2) != nullptr
                 : dr_command_is(command, g->condition)) {
             return true;
         }
@@ -192,9 +191,8 @@ static bool is_known_elsewhere(const char *name)
 static void consider_options(const char *word, const struct dr_option *table, struct nearest *n)
 {
     for (const struct dr_option *o = table; o->name != nullptr; o++) {
-        if (dr_option_is_listed(o)) {
-            consider(word, o->name, dr_option_shown(o), n);
-            consider(word, dr_option_shown(o), dr_option_shown(o), n);
+        if (!o->is_hidden) {
+            consider(word, o->name, n);
         }
     }
 }
@@ -213,7 +211,7 @@ enum dr_code dr_option_unknown(const struct dr_args *a, const struct dr_option *
     if (command == nullptr && a->word_count > 0) {
         return dr_command_unknown(a->word, a->word_count, err);
     }
-    if (command != nullptr && find_shown(command, global, name) != nullptr) {
+    if (command != nullptr && find_option(command, global, name) != nullptr) {
         return dr_fail(err, DR_USAGE, "unknown option %s; write --%s", typed, name);
     }
     if (typed[1] != '-' && strspn(name, "ny") != strlen(name)) {

@@ -38,14 +38,13 @@ static const struct dr_option global_options[] = {
 
 static struct dr_command commands[COMMANDS_MAX];
 static uint32_t command_count;
-static uint32_t listed_count; /* the hidden commands come last */
 
 /* Keeps commands with the same first word together, as help and completion expect. */
 void dr_command_add(struct dr_command command)
 {
-    uint32_t at = listed_count;
+    uint32_t at = command_count;
     assert(command_count < COMMANDS_MAX);
-    for (uint32_t i = 0; !command.is_hidden && i < listed_count; i++) {
+    for (uint32_t i = 0; i < command_count; i++) {
         if (strncmp(commands[i].name, command.name, strcspn(command.name, " ") + 1) == 0) {
             at = i + 1;
         }
@@ -53,7 +52,6 @@ void dr_command_add(struct dr_command command)
     memmove(&commands[at + 1], &commands[at], (command_count - at) * sizeof command);
     commands[at] = command;
     command_count++;
-    listed_count += !command.is_hidden;
 }
 
 bool dr_command_is(const struct dr_command *command, const char *name)
@@ -63,7 +61,7 @@ bool dr_command_is(const struct dr_command *command, const char *name)
 
 const struct dr_command *dr_command_table(uint32_t *count_out)
 {
-    *count_out = listed_count;
+    *count_out = command_count;
     return commands;
 }
 
@@ -103,9 +101,6 @@ const struct dr_command *dr_command_find(const char *const *word, uint32_t word_
 {
     for (uint32_t i = 0; i < command_count; i++) {
         *used_out = match_name(commands[i].name, word, word_count);
-        if (*used_out == 0 && commands[i].sent_as != nullptr) {
-            *used_out = match_name(commands[i].sent_as, word, word_count);
-        }
         if (*used_out > 0) {
             return &commands[i];
         }

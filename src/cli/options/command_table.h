@@ -54,10 +54,9 @@ enum dr_passes {
 struct dr_last {
     enum dr_use uses;
     enum dr_passes passes;
-    /* With one of these options, separated by spaces, the command does another job. Then it passes
-     * over nothing, and `other_uses` applies. */
+    /* With one of these options, separated by spaces, the command does another job. Then "last"
+     * is the newest operation. */
     const char *other_options;
-    enum dr_use other_uses;
 };
 
 struct dr_command {
@@ -70,13 +69,11 @@ struct dr_command {
     /* *exit_out is preset to 0; a failure's exit code follows from code and place. */
     enum dr_code (*action)(struct dr_cli *c, int *exit_out, struct dr_err *err);
     const struct dr_kind *kind; /* of a short form; else NULL */
-    const char *sent_as; /* an older name, which still works and which daemons get; or NULL */
     struct dr_reach reach;
     struct dr_last last;
     bool prints_advice;    /* its standard output may suggest commands, and has no rows */
     bool is_about_program; /* it needs no data folder or daemon */
     bool logs_warnings;    /* programs read its standard error, so it puts warnings in its log */
-    bool is_hidden;        /* still works, but no list shows it */
     bool frees_space;      /* on a full disk, it may use the last of the reserve */
     bool owns_briefly;     /* other commands wait for it to give up the data folder */
 };
@@ -84,7 +81,6 @@ struct dr_command {
 /* For dr_commands_register, which must run before the other functions here. */
 void dr_command_add(struct dr_command command);
 bool dr_command_is(const struct dr_command *command, const char *name);
-/* Without the hidden commands. */
 const struct dr_command *dr_command_table(uint32_t *count_out);
 const struct dr_option *dr_global_options(void);
 /* The command that these words begin with; *used_out says how many words its name took. NULL when

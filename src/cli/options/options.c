@@ -31,19 +31,12 @@ static bool is_named(const char *whole, const char *name, size_t length)
 static const struct dr_option *find_in(const struct dr_option *table, const char *name,
                                        size_t length)
 {
-    const struct dr_option *shown = nullptr;
     for (const struct dr_option *o = table; o != nullptr && o->name != nullptr; o++) {
         if (is_named(o->name, name, length)) {
-            return o->type == DR_OPT_ALIAS ? o - 1 : o;
-        }
-        shown = is_named(dr_option_shown(o), name, length) ? o : shown;
-    }
-    for (const char *const *other = dr_option_url_names; *other != nullptr; other++) {
-        if (is_named(*other, name, length)) {
-            return find_in(table, "url", strlen("url"));
+            return o;
         }
     }
-    return shown;
+    return nullptr;
 }
 
 const struct dr_option *dr_option_find(const struct dr_option *table, const char *name)
@@ -126,7 +119,6 @@ static const char *wanted_instead(const struct dr_option *o, const char *text)
     case DR_OPT_NAME:
     case DR_OPT_JSON:
     case DR_OPT_QUERY:
-    case DR_OPT_ALIAS:
         break;
     case DR_OPT_U64:
         return dr_option_parse_number(o, text, &u) ? nullptr
@@ -159,8 +151,7 @@ static enum dr_code check_value(const struct dr_option *o, const char *text, str
 {
     const char *wanted = dr_option_takes_last(o, text) ? nullptr : wanted_instead(o, text);
     if (wanted != nullptr) {
-        return dr_fail(err, DR_USAGE, "--%s wants %s, not \"%.40s\"", dr_option_shown(o), wanted,
-                       text);
+        return dr_fail(err, DR_USAGE, "--%s wants %s, not \"%.40s\"", o->name, wanted, text);
     }
     return DR_OK;
 }
@@ -187,7 +178,7 @@ static enum dr_code keep_option(struct dr_args *a, struct dr_given given, struct
         forget_option(a, o);
     }
     if (o->type != DR_OPT_FLAG && !o->is_many && dr_args_given(a, o) != nullptr) {
-        return dr_fail(err, DR_USAGE, "--%s is given twice", dr_option_shown(o));
+        return dr_fail(err, DR_USAGE, "--%s is given twice", o->name);
     }
     if (a->given_count == DR_ARGS_OPTIONS_MAX) {
         return dr_fail(err, DR_USAGE,
@@ -223,13 +214,8 @@ static enum dr_code take_option(int argc, const char *const *argv, int *at,
     const char *equals = strchr(name, '=');
     size_t length = equals != nullptr ? (size_t)(equals - name) : strlen(name);
     const struct dr_option *o = find_in(own, name, length);
-    const struct dr_option *general = find_in(global, name, length);
-    /* cleanup has a flag --state. Followed by a URL, that is the global option. */
-    const char *value = equals != nullptr ? equals : *at + 1 < argc ? argv[*at + 1] : "";
-    const bool has_url = value[0] != '-' && strstr(value, "://") != nullptr;
-    if (o == nullptr ||
-        (general != nullptr && o->type == DR_OPT_FLAG && general->type != DR_OPT_FLAG && has_url)) {
-        o = general;
+    if (o == nullptr) {
+        o = find_in(global, name, length);
     }
     if (o == nullptr) {
         DR_TRY(find_abbreviated(own, name, length, &o, err));
@@ -239,26 +225,25 @@ static enum dr_code take_option(int argc, const char *const *argv, int *at,
     }
     if (o->type == DR_OPT_FLAG) {
         if (equals != nullptr) {
-            return dr_fail(err, DR_USAGE, "--%s takes no value", dr_option_shown(o));
+            return dr_fail(err, DR_USAGE, "--%s takes no value", o->name);
         }
         return keep_option(a, (struct dr_given){.option = o}, err);
     }
-    const bool has_unit_in_name = dr_option_names_unit(name, length);
     if (equals != nullptr) {
-        return keep_option(a, (struct dr_given){o, equals + 1, has_unit_in_name}, err);
+        return keep_option(a, (struct dr_given){o, equals + 1}, err);
     }
+    const char *value = *at + 1 < argc ? argv[*at + 1] : "";
     /* "--data --json" is a forgotten value far more often than a folder named "--json". With a
      * space after the dashes it is a comment of SQL. "--note -n" must not end a dry run. */
     if (*at + 1 >= argc || (dr_starts_with(value, "--") && value[2] != ' ') ||
-        dr_is_listed(value, "-n -ny -yn")) {
-        return dr_fail(err, DR_USAGE, "--%s needs a value: --%s %s", dr_option_shown(o),
-                       dr_option_shown(o), o->value);
+        dr_is_listed(value, "-n -ny -yn -y -q")) {
+        return dr_fail(err, DR_USAGE, "--%s needs a value: --%s %s", o->name, o->name, o->value);
     }
     *at += 1;
     if (o->type == DR_OPT_NAME && note_dash(a, argv[*at], err) != DR_OK) {
         return DR_USAGE;
     }
-    return keep_option(a, (struct dr_given){o, argv[*at], has_unit_in_name}, err);
+    return keep_option(a, (struct dr_given){o, argv[*at]}, err);
 }
 
 /* -f FILE and -fFILE, as in psql. */

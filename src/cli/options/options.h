@@ -19,8 +19,7 @@ constexpr int DR_SUGGEST_DISTANCE_MAX = 2;
 
 struct dr_given {
     const struct dr_option *option;
-    const char *text;      /* NULL for a flag */
-    bool has_unit_in_name; /* as it was typed: --hold-days, but not --grace-period */
+    const char *text; /* NULL for a flag */
 };
 
 struct dr_args {
@@ -44,7 +43,7 @@ DR_MUST enum dr_code dr_args_parse(int argc, const char *const *argv,
                                    const struct dr_option *global, dr_options_of options_of,
                                    void *arg, struct dr_args *out, struct dr_err *err);
 
-/* NULL when `table` has no option of that name. An alias gives the option that it stands for. */
+/* NULL when `table` has no option of that name. */
 const struct dr_option *dr_option_find(const struct dr_option *table, const char *name);
 
 /* Whether `text` is "last" in the place of an operation's number. */

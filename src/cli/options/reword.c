@@ -12,6 +12,14 @@ constexpr size_t KEY_BYTES = 48;
 
 static const char key_letters[] = "abcdefghijklmnopqrstuvwxyz_";
 
+/* Keys that a command makes from an option whose row names another key, or none. */
+static const struct {
+    const char *key, *option;
+} derived_keys[] = {{"field", "column"},
+                    {"field_type", "column-type"},
+                    {"tenant_field", "tenant"},
+                    {"store", "url"}};
+
 /* The option that is named like the key, else the last one that sets the key: the shared options
  * stand at the end of a table. */
 static const struct dr_option *option_of(const struct dr_command *command, const char *at,
@@ -26,6 +34,11 @@ static const struct dr_option *option_of(const struct dr_command *command, const
         if (o->key != nullptr && !o->is_hidden &&
             strcmp(o->key + (is_tuning ? strlen(tuning) : 0), key) == 0) {
             setter = o;
+        }
+    }
+    for (size_t i = 0; i < sizeof derived_keys / sizeof derived_keys[0]; i++) {
+        if (setter == nullptr && strcmp(derived_keys[i].key, key) == 0) {
+            setter = dr_option_find(command->options, derived_keys[i].option);
         }
     }
     for (char *c = strchr(key, '_'); c != nullptr; c = strchr(c, '_')) {
@@ -68,7 +81,7 @@ static const char *reword_location(const struct dr_command *command, const char 
     if (o == nullptr) {
         return text;
     }
-    dr_str_addf(out, "--%s", dr_option_shown(o));
+    dr_str_addf(out, "--%s", o->name);
     return at + length;
 }
 
@@ -108,7 +121,7 @@ static const char *reword_key(const struct dr_command *command, const struct dr_
     if (o == nullptr) {
         return nullptr;
     }
-    dr_str_addf(out, "--%s", dr_option_shown(o));
+    dr_str_addf(out, "--%s", o->name);
     if (o->type == DR_OPT_FLAG) {
         (void)skip(&at, ": true");
         return at;

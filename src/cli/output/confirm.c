@@ -103,7 +103,8 @@ static void print_scope(const json_t *summary, enum dr_warning_choice choice)
     dr_cli_write(dr_str_text(&lines), stderr);
 }
 
-void dr_cli_recall_plan(const struct dr_cli *c, const json_t *summary)
+/* Prints the plan's warnings, and its scope if a question will follow. */
+static void recall_plan(const struct dr_cli *c, const json_t *summary)
 {
     if (will_ask(c)) {
         print_scope(summary, DR_WARNINGS_ALL);
@@ -215,7 +216,7 @@ enum dr_code dr_cli_approve(struct dr_cli *c, const struct dr_prepared *p, struc
         dr_str_addc(&out, '\n');
         dr_cli_write(dr_str_text(&out), stderr);
     } else {
-        dr_cli_recall_plan(c, summary);
+        recall_plan(c, summary);
     }
     DR_AUTO(json) json_t *question = dr_job_question(p, summary);
     return dr_cli_ask(c, question, err);
@@ -240,7 +241,7 @@ enum dr_code dr_cli_approve_op(struct dr_cli *c, const struct dr_op *op, struct 
     warn_before(question);
     DR_TRY(read_scope(c, op, summary, &scope, err));
     DR_TRY(check_accepted(c, scope, err));
-    dr_cli_recall_plan(c, scope);
+    recall_plan(c, scope);
     return dr_cli_ask(c, question, err);
 }
 

@@ -67,7 +67,7 @@ static bool list_options(const struct dr_cli *c, struct dr_str *out)
         const struct dr_option *o =
             key == nullptr ? nullptr : dr_cli_option_of_key(c->command, key);
         if (o != nullptr) {
-            dr_str_addf(out, " --%s", dr_option_shown(o));
+            dr_str_addf(out, " --%s", o->name);
         } else if (key != nullptr) {
             return false;
         }
@@ -96,10 +96,8 @@ static void print_consequences(const struct dr_cli *c, bool has_options)
             continue;
         }
         DR_AUTO(free)
-        char *name =
-            has_options
-                ? dr_asprintf("--%s", dr_option_shown(dr_cli_option_of_key(c->command, key)))
-                : dr_asprintf("\"%s\": true", key);
+        char *name = has_options ? dr_asprintf("--%s", dr_cli_option_of_key(c->command, key)->name)
+                                 : dr_asprintf("\"%s\": true", key);
         (void)fprintf(stderr, "  %-*s  %s\n", has_options ? 20 : 26, name,
                       dr_json_get_string(refusal, "consequence"));
         if (!has_options && dr_json_get_text(refusal, "kind") != nullptr) {

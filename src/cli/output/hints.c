@@ -3,8 +3,8 @@
  * else in another data folder or daemon, so a suggested command gets the options that have chosen
  * them. Set up by the main thread.
  *
- * It works on finished text, because released daemons send their output as text, and the state has
- * errors and reasons that released versions have stored. Neither can carry a mark. Text is a
+ * It works on finished text, because a daemon sends its output as text, and the state stores
+ * errors and reasons as text. Neither can carry a mark. Text is a
  * suggestion if it has "drover ", a name from the command table, the words that this command needs,
  * and some option if the command requires one. Anything less only mentions the command. These stay
  * as they are:

@@ -66,8 +66,6 @@ DR_MUST enum dr_code dr_cli_confirm(struct dr_cli *c, const char *what, const ch
 DR_MUST enum dr_code dr_cli_ask(struct dr_cli *c, json_t *question, struct dr_err *err);
 /* Prints the warnings of a plan's summary, also with --quiet. Only a terminal gets the hints. */
 void dr_cli_warn_of_plan(const struct dr_cli *c, const json_t *summary, const char *prefix);
-/* The same, and the plan's scope if a question will follow. */
-void dr_cli_recall_plan(const struct dr_cli *c, const json_t *summary);
 /* The question about an operation. */
 DR_MUST enum dr_code dr_cli_confirm_op(struct dr_cli *c, const char *what, const struct dr_op *op,
                                        struct dr_err *err);

@@ -6,8 +6,7 @@
 
 bool dr_cli_unit_warning(const struct dr_given *given, char *buf, size_t buf_bytes)
 {
-    return !given->has_unit_in_name &&
-           dr_option_unit_warning(given->option, given->text, buf, buf_bytes);
+    return dr_option_unit_warning(given->option, given->text, buf, buf_bytes);
 }
 
 void dr_cli_add_unit_warnings(const struct dr_cli *c, struct dr_request *r)

@@ -24,7 +24,7 @@ enum dr_code dr_age_need_filter(struct dr_draft *d, struct dr_err *err)
                    json_object_get(d->job, "older_than") != nullptr
                ? DR_OK
                : dr_fail(err, DR_USAGE, "this command needs --%s or --older-than",
-                         o != nullptr && o->shown_as != nullptr ? o->shown_as : "filter");
+                         o != nullptr && o->name != nullptr ? o->name : "filter");
 }
 
 const char *const dr_age_keys[] = {"older_than", "keep_newest", "field", "field_type", nullptr};

@@ -14,12 +14,12 @@
 #define DR_OPTIONS_OLDER_THAN \
     {"older-than", "AGE", "only what is older than this: 30d, 6mo, 7y, or 0 for the past", \
      DR_OPT_TEXT, .key = "older_than.age", .shown = 3, .traits = DR_KEY_SELECTS}, \
-    {"field", "NAME", "the column or field with the time; also --field", DR_OPT_TEXT, \
-     .key = "older_than.column", .shown_as = "column"}, \
-    {"field-type", "TYPE", "date, text, seconds, milliseconds, ... (default: by its values)", \
-     DR_OPT_TEXT, .key = "older_than.type", .shown_as = "column-type"}, \
-    {"field-timezone", "ZONE", "the time zone of a --column that has none", DR_OPT_TEXT, \
-     .key = "older_than.timezone", .shown_as = "column-timezone"}
+    {"column", "NAME", "the column or field with the time", DR_OPT_TEXT, \
+     .key = "older_than.column"}, \
+    {"column-type", "TYPE", "date, text, seconds, milliseconds, ... (default: by its values)", \
+     DR_OPT_TEXT, .key = "older_than.type"}, \
+    {"column-timezone", "ZONE", "the time zone of a --column that has none", DR_OPT_TEXT, \
+     .key = "older_than.timezone"}
 
 #define DR_OPTIONS_AGE_BY_GROUP \
     {"age-per", "NAME", "the tenant's column or field, for --age-for", DR_OPT_TEXT, \

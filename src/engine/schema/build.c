@@ -14,7 +14,7 @@ static const char *const option_types[] = {
     [DR_OPT_JSON] = "object",   [DR_OPT_QUERY] = "query", [DR_OPT_U64] = "count",
     [DR_OPT_SIZE] = "size",     [DR_OPT_I64] = "whole",   [DR_OPT_REAL] = "number",
     [DR_OPT_DURATION] = "span", [DR_OPT_DAYS] = "span",   [DR_OPT_SIGNED_DURATION] = "text",
-    [DR_OPT_MS] = "span",       [DR_OPT_ALIAS] = "text",
+    [DR_OPT_MS] = "span",
 };
 
 /* All parts are one document, so that each can use the anchors of the first ones. */

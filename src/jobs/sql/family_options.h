@@ -26,5 +26,5 @@
 /* clang-format on */
 
 /* Makes the draft a job of this kind if its options ask for that. `option` is the command's switch
- * for it: "with-children" or "tenant-column". */
+ * for it: "with-children" or "tenant". */
 enum dr_code dr_sql_family_adopt(struct dr_draft *d, const char *option, struct dr_err *err);

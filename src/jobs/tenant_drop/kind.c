@@ -9,13 +9,13 @@
 #include "jobs/sql/family_options.h"
 
 static const struct dr_option options[] = {
-    {"collection", "NAME", "only this table or collection; repeat it, or - for standard input",
+    {"table", "NAME", "only this table or collection; repeat it, or - for standard input",
      DR_OPT_NAME, .key = "collections", .is_many = true, .shown = 2,
-     .traits = DR_KEY_PLAIN | DR_KEY_NAMES, .safe_edit = DR_EDIT_FEWER_ITEMS, .shown_as = "table"},
+     .traits = DR_KEY_PLAIN | DR_KEY_NAMES, .safe_edit = DR_EDIT_FEWER_ITEMS},
     {"drop-when-empty", nullptr, "remove the empty collections as well", DR_OPT_FLAG,
      .key = "drop_when_empty", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_TURN_OFF},
-    {"tenant-column", "COL=VALUE", "SQL: only the rows with this value, and their children",
-     .type = DR_OPT_TEXT, .shown_as = "tenant"},
+    {"tenant", "COL=VALUE", "SQL: only the rows with this value, and their children",
+     .type = DR_OPT_TEXT},
     {"tenant-row", "TABLE.COL", "with --tenant: also the tenant's own row, such as accounts.id",
      .type = DR_OPT_TEXT},
     DR_OPTIONS_FAMILY,
@@ -30,16 +30,16 @@ static const struct dr_option options[] = {
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 {
     if (json_object_get(d->given, "database") == nullptr &&
-        json_object_get(d->given, "tenant-column") == nullptr) {
+        json_object_get(d->given, "tenant") == nullptr) {
         return dr_fail(err, DR_USAGE,
                        "drover tenant drop needs --database or --tenant; see drover help "
                        "tenant drop");
     }
     if (json_object_get(d->given, "tenant-row") != nullptr &&
-        json_object_get(d->given, "tenant-column") == nullptr) {
+        json_object_get(d->given, "tenant") == nullptr) {
         return dr_fail(err, DR_USAGE, "--tenant-row needs --tenant");
     }
-    return dr_sql_family_adopt(d, "tenant-column", err);
+    return dr_sql_family_adopt(d, "tenant", err);
 }
 
 static const struct dr_form form = {

@@ -97,20 +97,20 @@ static enum dr_code rename_table_key(json_t *job, const char *wanted, struct dr_
     return DR_OK;
 }
 
-/* Renames the job's filter from the name that users see to the option's key, under which edits are
+/* Renames the job's filter from the option's name to its key, under which edits are
  * compared. */
 static enum dr_code rename_filter_key(json_t *job, const struct dr_kind *kind, struct dr_err *err)
 {
     const struct dr_option *o = dr_kind_key_find(kind, "filter");
-    if (o == nullptr || o->shown_as == nullptr) {
+    if (o == nullptr || o->name == nullptr) {
         return DR_OK;
     }
-    json_t *given = json_object_get(job, o->shown_as);
+    json_t *given = json_object_get(job, o->name);
     if (given == nullptr || json_object_get(job, o->key) != nullptr) {
         return DR_OK;
     }
     DR_TRY(dr_json_set(job, o->key, json_incref(given), err));
-    (void)json_object_del(job, o->shown_as);
+    (void)json_object_del(job, o->name);
     return DR_OK;
 }
 

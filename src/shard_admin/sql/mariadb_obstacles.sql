@@ -31,7 +31,7 @@ limits(name, effect) AS (
     SELECT CONCAT('view:', TABLE_NAME), IF(IS_UPDATABLE = 'YES', 'an UPDATE through it will crash the server; give it ALGORITHM = TEMPTABLE',
                                          'it will read through the front, which fetches the rows for its joins and sums')
         FROM information_schema.VIEWS WHERE INSTR(BINARY VIEW_DEFINITION, CONCAT('`', DATABASE(), '`.`{shard}`'))
-    UNION ALL SELECT 'partitions', 'only the shards will have them; change them with table exec --on-fronts never' FROM t
+    UNION ALL SELECT 'partitions', 'only the shards will have them; change them with table exec --on-routers never' FROM t
         WHERE INSTR(CREATE_OPTIONS, 'partitioned')
     UNION ALL SELECT CONCAT('unique:', INDEX_NAME), 'it lacks the shard key, so it and its upserts will hold only within each shard'
         FROM i WHERE NON_UNIQUE = 0 GROUP BY INDEX_NAME

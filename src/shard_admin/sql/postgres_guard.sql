@@ -45,7 +45,7 @@ BEGIN
         change := regexp_replace(change, '(INDEX\s+(?:IF\s+NOT\s+EXISTS\s+)?"?)(?!ON\M|IF\M)(\w+"?\s+ON\M)', '\1{shard}_\2', 'i');
         RAISE feature_not_supported USING MESSAGE = format(
             '%s is sharded, and this change would not reach its shards; run: drover table exec %1$s --do ''%s'' --undo ''...''%s',
-            name, replace(change, '''', '''\'''''), CASE WHEN change ~* '\mDROP\s+COLUMN\M' THEN ' --on-fronts first' END);
+            name, replace(change, '''', '''\'''''), CASE WHEN change ~* '\mDROP\s+COLUMN\M' THEN ' --on-routers first' END);
     END IF;
 END$$;
 DROP EVENT TRIGGER IF EXISTS drover_fronts_before;

@@ -9,21 +9,20 @@
     {"give-up", "AGE", "roll everything back if a step keeps failing this long", DR_OPT_DURATION, \
      .key = (give_up_key)}, \
     {"dry-run", nullptr, "only print the plan", .type = DR_OPT_FLAG}, \
-    {"rehearse", nullptr, "run and undo every step, and check that nothing changed", \
-     .type = DR_OPT_FLAG, .shown_as = "trial"}, \
+    {"trial", nullptr, "run and undo every step, and check that nothing changed", \
+     .type = DR_OPT_FLAG}, \
     {"note", "TEXT", "kept with the operation", DR_OPT_TEXT, .key = "note"}, \
     DR_OPTIONS_IDEMPOTENCY, \
-    {"key", "TEXT", "the same as --idempotency-key", .type = DR_OPT_ALIAS}, \
     DR_OPTIONS_REPORT
 #define OPT_SMALL_JOB \
     {"dry-run", nullptr, "only print the plan", .type = DR_OPT_FLAG}, \
     {"note", "TEXT", "kept with the operation", DR_OPT_TEXT, .key = "note"}, \
     DR_OPTIONS_IDEMPOTENCY
 #define OPT_GRACE_PERIOD(help) \
-    {"hold", "AGE", (help), DR_OPT_DURATION, .key = "hold_s", .shown_as = "grace-period"}
+    {"grace-period", "AGE", (help), DR_OPT_DURATION, .key = "hold_s"}
 #define OPT_WRITE_PAUSE \
-    {"fence-ms", "MS", "the longest that writes to a shard may wait (default 2000)", DR_OPT_MS, \
-     .key = "fence_ms", .shown_as = "write-pause-ms"}
+    {"write-pause-ms", "MS", "the longest that writes to a shard may wait (default 2000)", DR_OPT_MS, \
+     .key = "fence_ms"}
 #define OPT_ACCEPT \
     {"accept", "NAME", "something that the plan lists and that may stop working; repeat it", \
      DR_OPT_TEXT, .key = "accept", .is_many = true}
@@ -43,8 +42,8 @@ static const struct dr_option create_options[] = {
     {"rf", "N", "the number of copies of each shard", DR_OPT_U64, .key = "rf", .is_required = true},
     {"node", "[NAME=]URL", "a database for shards; repeat it", DR_OPT_TEXT, .key = "nodes",
      .is_many = true, .is_required = true, .is_url = true},
-    {"front", "[NAME=]URL", "a database that presents the shards as one table; may be repeated",
-     DR_OPT_TEXT, .key = "fronts", .is_many = true, .is_url = true, .shown_as = "router"},
+    {"router", "[NAME=]URL", "a database that presents the shards as one table; may be repeated",
+     DR_OPT_TEXT, .key = "fronts", .is_many = true, .is_url = true},
     OPT_ACCEPT,
     {"if-not-exists", nullptr, "do nothing if the table exists", DR_OPT_FLAG,
      .key = "if_not_exists"},
@@ -56,8 +55,8 @@ static const struct dr_option create_options[] = {
 static const struct dr_option rebalance_options[] = {
     {"add", "[NAME=]URL", "a new node; may be repeated", DR_OPT_TEXT, .key = "add", .is_many = true,
      .is_url = true},
-    {"front", "[NAME=]URL", "a database that presents the shards as one table; may be repeated",
-     DR_OPT_TEXT, .key = "fronts", .is_many = true, .is_url = true, .shown_as = "router"},
+    {"router", "[NAME=]URL", "a database that presents the shards as one table; may be repeated",
+     DR_OPT_TEXT, .key = "fronts", .is_many = true, .is_url = true},
     {"remove", "NODE", "a node that leaves, or is given up; repeat it, or - for standard input",
      DR_OPT_NAME, .key = "remove", .is_many = true, .is_url = true},
     OPT_ACCEPT,
@@ -119,8 +118,8 @@ static const struct dr_option exec_options[] = {
      .is_required = true},
     {"undo", "SQL", "the statement that undoes it", DR_OPT_TEXT, .key = "undo",
      .is_required = true},
-    {"on-fronts", "last|first|never", "when routers get the statement (default last)", DR_OPT_TEXT,
-     .key = "on_fronts", .shown_as = "on-routers"},
+    {"on-routers", "last|first|never", "when routers get the statement (default last)", DR_OPT_TEXT,
+     .key = "on_fronts"},
     OPT_GRACE_PERIOD("allow a rollback for this long (default 0s)"),
     {"lock-ms", "MS", "how long one try waits for the table's lock (default 2000)", DR_OPT_MS,
      .key = "fence_ms"},
@@ -264,12 +263,11 @@ const struct dr_form dr_table_exec_form = {
 };
 
 const struct dr_form dr_table_grace_form = {
-    .command = "table hold",
-    .shown_as = "table grace-period",
+    .command = "table grace-period",
     .summary = "end a grace period early, or prolong it",
     .help = "A move or a drop keeps the old tables for a grace period. When that ends, the "
             "operation can no longer be rolled back. To protect data from deletion, use drover "
-            "legal-hold add instead. Also written: drover table hold NAME.",
+            "legal-hold add instead.",
     .options = grace_options,
     .name_key = "table",
 };

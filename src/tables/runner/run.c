@@ -85,8 +85,8 @@ static enum dr_code ensure(struct fleet *f, struct dr_store *s, const char *node
 }
 
 /* A hold begins when this step is reached, however long the moves took. Its end is kept in the
- * catalog, where `table hold` can change it. Closing it there makes sure that a hold which was
- * prolonged is never ended by its old date. */
+ * catalog, where `table grace-period` can change it. Closing it there makes sure that a hold which
+ * was prolonged is never ended by its old date. */
 static enum dr_code grace_until(struct fleet *f, const struct dr_table_command *c,
                                 struct dr_err *err)
 {

@@ -101,9 +101,9 @@ def interrupt(db, kind, is_committed=False, columns="id int PRIMARY KEY, due int
     if kind == "family":
         db.fill(f"{name}_to", f"id int PRIMARY KEY, n int, FOREIGN KEY (id) REFERENCES {name} (id)", "n, 0", rows=16)
     db.sql(after.format(name))
-    options = {"family": ("--with-children",), "moved": ("--dest", db.url, "--dest-table", f"{name}_old")}
+    options = {"family": ("--with-children",), "moved": ("--dest", db.url, "--into", f"{name}_old")}
     point = (("erase.before", "erase.after"), ("archive.put.synced@3", "family.committed"))[kind == "family"]
-    db.purge(name, "due > 0", "--whole-table", "--batch-min", "100", *options.get(kind, ("--allow-no-key",)),
+    db.purge(name, "due > 0", "--allow-all", "--batch-min", "100", *options.get(kind, ("--allow-no-key",)),
              fault=point[is_committed] + "=kill", code=KILLED)
     assert len(db.rows(name)) == (0 if is_committed else 16)
     return [f"{name}_to", name] if kind == "family" else [name]
@@ -184,7 +184,7 @@ def locked_rows_do_not_void_a_committed_batch(db):
 
 
 def undo_and_run_again(db, tables, before):
-    db.drover("rollback", "1", "--yes", "--to", "1")
+    db.drover("rollback", "1", "--yes", "--to-step", "1")
     assert contents(db, tables).total() > before.total() / 2
     db.drover("run", "1", "--yes")
     assert_exact(db, tables, before)
@@ -207,7 +207,7 @@ def a_drop_that_ran_twice_gives_each_row_once(db):
     db = Site("sqlite", db.folder + "-tenant")
     tables = [make(db)[0][0] for make in (make_keyed, make_keyed, make_twins)]
     before = contents(db, tables)
-    db.drover("tenant", "drop", "--store", db.url, "--database", "main", "--batch-min", "1", "--batch-max", "7",
+    db.drover("tenant", "drop", "--url", db.url, "--database", "main", "--batch-min", "1", "--batch-max", "7",
               "--yes")
     undo_and_run_again(db, tables, before)
 
@@ -232,7 +232,7 @@ def filters_and_keys_know_the_servers_types(db):
         name = f"typed{next(numbers)}"
         db.sql(f"CREATE TABLE {name} (id int, v {declared} NOT NULL PRIMARY KEY);"
                f" INSERT INTO {name} VALUES (1, {low}), (2, {high});")
-        db.purge(name, "id > 0", "--whole-table")
+        db.purge(name, "id > 0", "--allow-all")
         for expected, *options in ((2, "--filter", json.dumps({"v": typed})),
                                    (1, "--filter", json.dumps({"v": {"lt": typed}})),
                                    *((row["row"]["id"], "--key", row["key"]) for row in show(1, data=db.data)["rows"])):

@@ -51,7 +51,7 @@ def purge_big(folder):
     sql(folder, "CREATE TABLE big (id INTEGER PRIMARY KEY, body TEXT)")
     sql(folder, "INSERT INTO big VALUES (?, ?)",
         [(n, hashlib.sha512(str(n).encode()).hexdigest() * 32) for n in range(1, BIG_ROWS + 1)])
-    purge(folder, "big", "id > 0", "--whole-table", "--batch-max", "200")
+    purge(folder, "big", "id > 0", "--allow-all", "--batch-max", "200")
 
 
 class Client:

@@ -167,8 +167,8 @@ def a_sample_is_spread_over_the_tables(db):
     for name, rows in (("a", 50), ("b", 1), ("c", 50)):
         other.fill(name, "id int PRIMARY KEY, tenant int", "n, 1", rows)
     other.sql("INSERT INTO a VALUES (99, 2);")
-    for options in (("--database", "main"), ("--tenant-column", "tenant=1")):
-        plan = answer(other, "tenant", "drop", "--store", other.url, *options, "--dry-run", "--sample", "7")
+    for options in (("--database", "main"), ("--tenant", "tenant=1")):
+        plan = answer(other, "tenant", "drop", "--url", other.url, *options, "--dry-run", "--sample", "7")
         assert {table["table"]: table["rows"] for table in plan["sample"]["tables"]} == {"a": 3, "b": 1, "c": 3}
 
 

@@ -66,7 +66,7 @@ def warnings_of(vault, *options, code=0):
 @case("sqlite")
 def the_search_finds_the_values_of_a_plain_operation(db):
     shop = Shop(db, has_key=False)
-    shop.purge("--key", "id")
+    shop.purge("--order-by", "id")
     shop.take_key()
     shop.vault.run("rollback", 1, "--yes")
     assert {"manifest.json", "step-1.dra", "conflicts.jsonl", "queue.db"} <= set(shop.vault.leaks()), shop.vault.leaks()
@@ -77,7 +77,7 @@ def the_search_finds_the_values_of_a_plain_operation(db):
 @case("sqlite", "postgres", "mariadb", long=ALL)
 def a_walk_leaves_no_value(db):
     shop = Shop(db)
-    shop.vault.journey(shop.job("--key", "id"), shop.rows, shop.take_key)
+    shop.vault.journey(shop.job("--order-by", "id"), shop.rows, shop.take_key)
 
 
 @case("sqlite", "postgres", long=ALL)
@@ -108,7 +108,7 @@ def a_purge_with_children_leaves_no_value(db):
 @case("sqlite", long=ALL)
 def a_move_leaves_no_value(db):
     shop = Shop(db)
-    shop.vault.journey(shop.job("--dest", db.url, "--dest-table", f"{shop.table}_old"), shop.rows, shop.take_key)
+    shop.vault.journey(shop.job("--dest", db.url, "--into", f"{shop.table}_old"), shop.rows, shop.take_key)
 
 
 @case("postgres")

@@ -87,7 +87,7 @@ def assert_same(before, after):
 
 
 def purge_all(site, table, **options):
-    site.purge(table, "id >= 0", "--whole-table", **options)
+    site.purge(table, "id >= 0", "--allow-all", **options)
 
 
 def purged(site, table, columns):

@@ -88,7 +88,7 @@ def purge_all(site, table, columns):
     count = column_types.create(site, table, columns)
     held = held_by(site, table, columns)
     assert len(held) == count
-    site.purge(table, "id > 0", "--whole-table", batch=3)
+    site.purge(table, "id > 0", "--allow-all", batch=3)
     return held
 
 
@@ -119,7 +119,7 @@ def a_selection_has_the_tables_types_even_if_it_is_empty(site):
     names = ["id", "a.b", 'q"uote', "ü 😀", "Id"]
     site.fill("odd", 'id int PRIMARY KEY, "a.b" date, "q""uote" numeric(6,2), "ü 😀" text, "Id" boolean',
               "n, CASE n WHEN 1 THEN 'infinity' ELSE DATE '2024-01-01' END, n, NULL, nullif(n % 3, 0) = 1", rows=20)
-    site.purge("odd", "id > 0", "--whole-table")
+    site.purge("odd", "id > 0", "--allow-all")
     for least, count in ((1, 19), (99, 0)):
         path = export(site, "parquet", "--filter", json.dumps({"id": {"gt": least}}))
         types = [row[1] for row in duckdb(f"FROM (DESCRIBE FROM '{path}')")]
@@ -165,7 +165,7 @@ def many_pages_and_row_groups_keep_every_row(site):
     columns = [column_types.Column(name, "", kind, ()) for name, kind in (
         ("sparse", "BIGINT"), ("amount", "DECIMAL(20,2)"), ("ratio", "DOUBLE"), ("word", "VARCHAR"), ("noise", "BLOB"))]
     held = held_by(site, "long", columns)
-    site.purge("long", "id > 0", "--whole-table", batch=5000)
+    site.purge("long", "id > 0", "--allow-all", batch=5000)
     path = check_parquet(site, columns, held)
     assert duckdb(f"SELECT num_row_groups FROM parquet_file_metadata('{path}')") == [[3]]
     assert check_statistics(path, [(column.name, column.parquet) for column in columns]) == 11
@@ -176,7 +176,7 @@ def a_huge_value_needs_little_memory(site):
     site.fill("huge", "id INTEGER PRIMARY KEY, a TEXT, data BLOB, b INT",
               "n, iif(n = 3, NULL, 'a'), randomblob(iif(n IN (2, 3), 20000000, 5)), n", rows=4)
     held = site.sql("SELECT id, a, length(data), hex(substr(data, -5)), b FROM huge;").splitlines()
-    site.purge("huge", "id > 0", "--whole-table", batch=1)
+    site.purge("huge", "id > 0", "--allow-all", batch=1)
     path = export(site, "parquet")
     got = duckdb(f"SELECT id, coalesce(a, ''), octet_length(data), hex(data[-5:]), b FROM '{path}'")
     assert ["|".join(map(str, row)) for row in got] == held
@@ -188,7 +188,7 @@ def a_wide_table_needs_little_memory(site):
     site.fill("wide", f"id INTEGER PRIMARY KEY, {', '.join(names)}", "n" + ", random()" * len(names), rows=12000)
     query = f"SELECT {', '.join(f'sum({name} % 1000)' for name in names)} FROM "
     held = site.sql(query + "wide;").strip().split("|")
-    site.purge("wide", "id > 0", "--whole-table", batch=200)
+    site.purge("wide", "id > 0", "--allow-all", batch=200)
     path = export(site, "parquet")
     assert list(map(str, duckdb(f"{query} '{path}'")[0])) == held
 

@@ -89,68 +89,57 @@ def all_advice_names_what_exists(s):
                 assert f"\n  {command} " in listed, line
 
 
-RENAMED = [
-    ("sql purge", "--key", "--order-by"), ("sql mask", "--key", "--order-by"), ("sql purge", "--store", "--url"),
-    ("sql purge", "--limit-per-batch", "--batch-max"), ("sql purge", "--hold-days", "--grace-period"),
-    ("sql purge", "--dest-table", "--into"), ("sql purge", "--whole-table", "--allow-all"),
-    ("s3 purge", "--whole-collection", "--allow-all"),
-    ("s3 purge", "--object", "--key"), ("tenant drop", "--tenant-column", "--tenant"),
-    ("mongodb purge", "--tenant-field", "--tenant"), ("tenant drop", "--collection", "--table"),
-    ("qdrant reshard", "--shard-number", "--shards"), ("collection create", "--replication-factor", "--rf"),
-    ("pause", "--reason", "--note"), ("stop", "--now", "--rollback"), ("rollback", "--to", "--to-step"),
-    ("sql purge", "--field-type", "--column-type"), ("mongodb purge", "--field-timezone", "--column-timezone"),
-    ("cleanup", "--state", "--history"), ("cleanup", "--groups", "--failed"), ("submit", "--key", "--idempotency-key"),
-    ("sql purge", "--hold", "--grace-period"), ("table drop", "--hold", "--grace-period"),
-    ("qdrant reshard", "--hold", "--grace-period"), ("sql purge", "--allow-misfits", "--allow-rejected"),
-    ("opensearch purge", "--allow-misfits", "--allow-rejected"), ("tune", "--lanes", "--concurrency"),
-    ("sql purge", "--drift", "--max-overrun"), ("table reshard", "--rehearse", "--trial"),
-    ("table reshard", "--fence-ms", "--write-pause-ms"), ("tune", "--fence-ms", "--write-pause-ms"),
-    ("table create", "--front", "--router")]
+# The command, a spelling that it refuses, and the option that its advice names.
+RESPELLED = """sql purge --store --url, mongodb drop --uri --url, rollback 1 --store --url, sql purge --field --column,
+    sql purge --field-type --column-type, mongodb purge --field-timezone --column-timezone,
+    sql purge --whole-table --allow-all, s3 purge --whole-collection --allow-all,
+    sql purge --allow-misfits --allow-rejected, sql purge --drift --max-overrun, tune 1 --lanes --concurrency,
+    pause 1 --reason --note, legal-hold add h --reason --note, sql purge --key --order-by, sql mask --key --order-by,
+    sql purge --dest-table --into, sql purge --hold --grace-period, sql purge --hold-days --grace-period,
+    sql purge --limit-per-batch --batch-max, mongodb drop --config-uri --config-url,
+    mongodb drop --status-uri --status-url, mongodb purge --tenant-field --tenant, opensearch purge --table --index,
+    opensearch purge --filter --query, s3 purge --object --key, tenant drop --collection --table,
+    legal-hold add h --collection --table, tenant drop --tenant-column --tenant, submit j --key --idempotency-key,
+    table drop t --key --idempotency-key, rollback 1 --to --to-step, stop 1 --now --rollback,
+    tune 1 --fence-ms --write-pause-ms, serve --api-uri --api-url, cleanup --clusters --leftovers,
+    cleanup --groups --failed, table create t --front --router, table reshard t --rehearse --trial,
+    table drop t --hold --grace-period, qdrant reshard c --hold --grace-period, table exec t --on-fronts --on-routers,
+    qdrant reshard c --shard-number --shards, collection create c --replication-factor --rf,
+    tokenserver purge --database --url, tokenserver purge --store --url"""
 
 
 @case
-def one_name_is_shown_and_the_old_one_works(s):
-    completion = s.run("completion bash").stdout
-    for command, old, shown in RENAMED:
-        text = s.run(f"help {command}").stdout.partition("options of all commands")[0]  # wording: a heading
-        offered = re.search(f"' {command} -'\\) REPLY='(.*)'", completion)[1].split()
-        for names in re.findall(r"--[a-z-]+", text), offered:
-            assert shown in names and old not in names, (command, old)
-        value = ["1"] if re.search(f"(?m)^  {shown} [\\[A-Z]", text) else []
-        for name in old, shown:
-            same(s.run(command, name, *value, "--help").stderr, "")
-    assert "archive restore" not in s.run("help all").stdout + completion
+def another_spelling_is_refused_with_the_right_one(s):
+    for *command, wrong, right in map(str.split, RESPELLED.split(",")):
+        for option in (wrong, "1"), (f"{wrong}=1",):
+            said = s.run(" ".join(command), *option, "--yes", code=USAGE).stderr
+            assert re.findall(r"--[a-z-]+", said)[:2] == [wrong, right], (command, said)
+    assert "drover table grace-period" in s.run("table hold t --for 0s --yes", code=USAGE).stderr
+    said = s.run("archive restore 1 --yes", code=USAGE).stderr
+    assert "drover rollback" in said and "drover restore" in said, said
+    assert_nothing_has_run(s)
 
 
 @case
-def a_missing_option_is_called_by_its_shown_name(s):
+def cleanup_with_a_bare_state_removes_nothing(s):
+    s.run(PURGE, "id <= 10", "-y")
+    for words in "--state", "--state --yes", "--state -y", "--state -q", "--state -n":
+        s.run(f"cleanup --older-than 0s {words}", code=USAGE)
+    s.run("rollback 1 -y")
+    same(s.rows(), 300)
+
+
+@case
+def a_missing_option_is_named(s):
     assert "--note" in s.run("legal-hold add h --url sqlite:app.db", code=USAGE).stderr
 
 
-@case
-def old_and_shown_names_give_the_same_plan(s):
-    plans = [s.json(PURGE, "id > 0", "-n", *words.split())["hash"] for words in
-             ("--whole-table --key id --dest sqlite:old.db --dest-table t",
-              "--allow-all --order-by id --dest sqlite:old.db --into t")]
-    same(*plans)
-
-
 @here_and_at_a_daemon
-def column_is_another_name_for_field(s):
+def column_options_say_how_to_read_a_time(s):
     s.sql("UPDATE events SET loose = iif(id <= 40, '2020-01-01 00:00:00', '2999-01-01 00:00:00')")
-    for name, undo in ("--field", "1"), ("--column", "2"):
-        s.run("sql purge --url sqlite:app.db --table events --allow-scan --older-than 1y -y", name, "loose",
-              f"{name}-type", "text", f"{name}-timezone", "Asia/Tokyo")
-        same(s.rows(), 260)
-        s.run("rollback -y", undo)
-    s.run("sql purge --field a --column b", code=USAGE)
-
-
-@case
-def every_command_with_field_has_column_too(s):
-    for command in s.json("help all")["commands"]:
-        names = {name for option in command["options"] for name in option["names"]}
-        assert "field" not in names or {"column", "column-type", "column-timezone"} <= names, command["name"]
+    s.run("sql purge --url sqlite:app.db --table events --allow-scan --older-than 1y -y",
+          "--column", "loose", "--column-type", "text", "--column-timezone", "Asia/Tokyo")
+    same(s.rows(), 260)
 
 
 @here_and_at_a_daemon

@@ -61,10 +61,9 @@ def help_fits_80_columns_except_for_examples_to_paste(s):
 
 
 @case
-def scripts_of_earlier_releases_find_what_they_expect(s):
+def the_manual_and_a_completion_are_the_same_with_json(s):
     for words in "manual", "completion fish":
         same(s.run(f"{words} --json").stdout, s.run(words).stdout, words)
-    assert any("table hold" in command["names"] for command in s.json("help all")["commands"])
 
 
 @case

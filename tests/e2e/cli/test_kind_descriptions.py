@@ -19,20 +19,20 @@ from harness import ask_json, finish, run_drover, serving, truth
 SOURCES = pathlib.Path(__file__).resolve().parents[3] / "src"
 # The jobs go to a recorder, so their stores are never opened.
 SHORT_FORMS = [
-    ("tenant drop --store sqlite:/a.db --database d --collection x --collection y --rate 10k --quiet-hours ''",
+    ("tenant drop --url sqlite:/a.db --database d --table x --table y --rate 10k --quiet-hours ''",
      {"kind": "tenant.drop", "store": "sqlite:/a.db", "database": "d", "collections": ["x", "y"],
       "tuning": {"rate": 10000, "quiet": []}}),
-    ("""purge --store sqlite:/a.db --database d --collection x --filter '{"a": {"lt": 1}}' --archive-days 2w""",
+    ("""purge --url sqlite:/a.db --database d --collection x --filter '{"a": {"lt": 1}}' --archive-days 2w""",
      {"kind": "purge", "store": "sqlite:/a.db", "database": "d", "collection": "x", "filter": {"a": {"lt": 1}},
       "archive_days": 14}),
-    ("sql purge --url sqlite:/a.db --table t --where a=1 --order-by a,b --order-by c --limit-per-batch 50",
+    ("sql purge --url sqlite:/a.db --table t --where a=1 --order-by a,b --order-by c --batch-max 50",
      {"kind": "sql.purge", "store": "sqlite:/a.db", "table": "t", "where": "a=1", "key": ["a", "b", "c"],
       "tuning": {"batch_items_max": 50}}),
     ("redis purge-stats --url redis://a.invalid:1/2 --url redis://b.invalid:1/2 --service 7 --from 1500000000"
      " --to 20190101",
      {"kind": "redis.purge-stats", "store": "redis://a.invalid:1,b.invalid:1/2", "services": ["7"],
       "from": 1500000000, "to": "20190101"}),
-    ("mongodb drop --uri mongodb://a.invalid --database d --no-chunk-sizes --rebalance-check 1m",
+    ("mongodb drop --url mongodb://a.invalid --database d --no-chunk-sizes --rebalance-check 1m",
      {"kind": "mongodb.drop", "store": "mongodb://a.invalid/?w=majority&journal=true&drover.rebalanceCheck=60",
       "database": "d", "chunk_sizes": False}),
     ("mongodb drop --config drop.json --live --batch-max 7 --again",
@@ -41,20 +41,18 @@ SHORT_FORMS = [
     ("table create t --columns 'id INTEGER PRIMARY KEY' --shards 2 --rf 1 --node a=sqlite:/a.db --give-up 1m",
      {"kind": "table.create", "table": "t", "columns": "id INTEGER PRIMARY KEY", "shards": 2, "rf": 1,
       "nodes": [{"name": "a", "url": "sqlite:/a.db"}], "timeout_s": 60}),
-    ("table rebalance t --add sqlite:/b.db --remove a --hold 1h",
+    ("table rebalance t --add sqlite:/b.db --remove a --grace-period 1h",
      {"kind": "table.rebalance", "table": "t", "add": [{"url": "sqlite:/b.db"}], "remove": ["a"], "hold_s": 3600}),
     ("table drop t --if-exists --give-up 1m", {"kind": "table.drop", "table": "t", "if_exists": True, "give_up_s": 60}),
     ("table exec t --do 'A {shard}' --undo 'B {shard}'",
      {"kind": "table.exec", "table": "t", "do": "A {shard}", "undo": "B {shard}"}),
-    ("table hold t --for 1m", {"kind": "table.hold", "table": "t", "hold_s": 60}),
+    ("table grace-period t --for 1m", {"kind": "table.hold", "table": "t", "hold_s": 60}),
     ("table adopt t", {"kind": "table.adopt", "table": "t"}),
     ("table node-down a", {"kind": "table.node-down", "node": "a"}),
     ("table node-up a", {"kind": "table.node-up", "node": "a"}),
     ("table node-failover a --url mysql://b/d", {"kind": "table.node-failover", "node": "a", "url": "mysql://b/d"}),
-    ("mongodb drop --config drop.json", None),  # a dry run unless the file says otherwise
     ("sql purge --url sqlite:/a.db --table t", None),
-    ("sql purge --url sqlite:/a.db --table t --where a=1 --key a --order-by b", None),
-    ("tenant drop --store sqlite:/a.db --database d --collection ''", None),
+    ("tenant drop --url sqlite:/a.db --database d --table ''", None),
 ]
 
 
@@ -83,8 +81,10 @@ def test_the_api_and_the_help_agree(folder, kinds):
 class Recorder(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
         body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        self.server.job = body if self.path == "/operations" else None
+        if self.path == "/operations":
+            self.server.job = body
         self.send_response(202)
+        self.send_header("Drover-Commands", "1")
         self.end_headers()
         self.wfile.write(b'{"id": 1, "target": "d", "status": "done"}')
 
@@ -100,12 +100,16 @@ def test_short_forms_build_their_jobs(folder):
             server.job = None
             run = drover(folder, *shlex.split(line), "--yes", "--server", f"http://127.0.0.1:{server.server_port}")
             truth(line, server.job == job and run.returncode in ((0,) if job else (2, 4)), (server.job, run.stderr))
+        server.job = None
+        run = drover(folder, "mongodb", "drop", "--config", "drop.json", "--yes",
+                     "--server", f"http://127.0.0.1:{server.server_port}")
+        truth("a dry run unless the file says otherwise", server.job is None and run.returncode == 0, run.stderr)
         server.shutdown()
 
 
 def test_no_option_is_dropped_on_the_way_to_a_daemon(folder, kinds):
     """An option either goes into the job, or means something to the sender, or is refused."""
-    of_the_sender = {"idempotency-key", "key", "report", "verbose"}
+    of_the_sender = {"idempotency-key", "report", "verbose"}
     with http.server.HTTPServer(("127.0.0.1", 0), Recorder) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         for command in filter(None, (kind["command"] for kind in kinds)):

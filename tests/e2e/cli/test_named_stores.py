@@ -76,7 +76,7 @@ def a_name_serves_from_the_plan_to_the_restore(s):
 
 @case("sqlite", *HERE)
 def children_and_a_history_table_take_names(s):
-    s.erase("--dest", "shop", "--dest-table", "t_old")
+    s.erase("--dest", "shop", "--into", "t_old")
     assert (s.count(), s.count("t_old")) == (100, 200)
     s.drover("rollback", "1", "--yes")
     s.fill("c", "id int PRIMARY KEY, t_id int, FOREIGN KEY (t_id) REFERENCES t (id)", "n, n", 300)
@@ -155,7 +155,7 @@ def a_job_cannot_send_the_password_to_another_address(s):
 @case(*HERE)
 def a_password_in_a_url_is_overwritten_when_it_is_no_longer_needed(s):
     s.name()
-    s.erase("--dest", s.url, "--dest-table", "t_old", url=s.url)
+    s.erase("--dest", s.url, "--into", "t_old", url=s.url)
     assert "password" in " ".join(s.json("report", "1")["notes"])
     s.drover("rollback", "1", "--yes")
     assert s.files_with_password()
@@ -172,9 +172,9 @@ def the_nodes_and_the_front_of_a_table_take_names(s):
     s.name(**{name: {"url": s.plain.rsplit("/", 1)[0] + "/" + database, "password_env": "WORD"}
               for name, database in (("east", "n1"), ("west", "n2"), ("shop", "drover"))})
     s.drover("table", "create", "users", "--columns", "id int PRIMARY KEY", "--shards", "2", "--rf", "1", "--node",
-             "east", "--front", "shop", "--yes")
+             "east", "--router", "shop", "--yes")
     s.sql("INSERT INTO users SELECT id FROM t;")
-    s.drover("table", "rebalance", "users", "--add", "west", "--remove", "east", "--hold", "0s", "--yes")
+    s.drover("table", "rebalance", "users", "--add", "west", "--remove", "east", "--grace-period", "0s", "--yes")
     s.drover("health")
     assert s.count("users") == 300 and not s.files_with_password()
     s.admin("ALTER ROLE drover NOSUPERUSER;")

@@ -71,7 +71,7 @@ expect_json 0 "the key is still free" '.operation == 2' -- d submit fast --yes -
 fresh
 for night in 1 2; do
     fill
-    expect 0 "sql purge --key, night $night" -- d sql purge --url sqlite:app.db --table s --where 'e < 9' --key e --yes
+    expect 0 "sql purge --order-by, night $night" -- d sql purge --url sqlite:app.db --table s --where 'e < 9' --order-by e --yes
     same "deletes on night $night" "$(rows)" 992
 done
 
@@ -81,7 +81,7 @@ fill
 start run slow --yes
 truth "it runs" eventually done_at_least 1 1
 expect 6 "a second job is told about submit" 'drover submit' -- d run fast --yes
-expect 0 "pause" -- d pause 1 --reason lunch
+expect 0 "pause" -- d pause 1 --note lunch
 truth "the run gives the reason" eventually has 'lunch.*drover resume 1' run.out
 expect 0 "tune" -- d tune 1 --rate 0
 expect_json 0 "run in another terminal resumes and follows" '.status == "done"' -- d run 1
@@ -127,14 +127,14 @@ same "all rows are back" "$(rows)" 1000
 expect_json 0 "run --server follows to the end" '.status == "done" and .items.done == 600' -- \
     d run fast --yes --server "$url" --idempotency-key k
 same "its paths are the daemon's" "$(rows) $(rows elsewhere/app.db)" "1000 400"
-expect_json 0 "the key reaches the daemon" '(.operation // .id) == 3' -- d submit fast --yes --server "$url" --key k
+expect_json 0 "the key reaches the daemon" '(.operation // .id) == 3' -- d submit fast --yes --server "$url" --idempotency-key k
 expect_json 0 "nothing due at the daemon" '.nothing_due' -- d run none --yes --server "$url"
 : >node.db
 expect_json 0 "a table job goes to the daemon" '.status == "done"' -- \
     d table create logs --columns 'id BIGINT PRIMARY KEY' --shards 1 --rf 1 --node sqlite:node.db --yes
 expect 0 "and makes the table here" 'logs_s0' -- sqlite3 node.db .tables
 expect 3 "its question shows the hold" "^grace period: .*\\b90 minutes.*$day" -- \
-    python3 "$here/confirm.py" no "$drover" table drop logs --hold 90m
+    python3 "$here/confirm.py" no "$drover" table drop logs --grace-period 90m
 
 start run slow --yes
 truth "one more runs" eventually done_at_least 5 1
@@ -142,5 +142,5 @@ kill "$daemon"
 wait "$daemon"
 ended 1 "following ends when the daemon does"
 truth "and says how to go on" has 'drover run 5' run.out
-expect 0 "a table's plan shows the hold" "^grace period: .*\\b7 days.*$day" -- d table drop logs --hold 7d --dry-run
+expect 0 "a table's plan shows the hold" "^grace period: .*\\b7 days.*$day" -- d table drop logs --grace-period 7d --dry-run
 finish

@@ -40,21 +40,21 @@ FORMS = [f"{{scheme}}://app:heron{sign}otter@{{host}}{{tail}}" for sign in SIGNS
 PURGE = "sql purge --table visits --where id=1"
 SQLITE_PURGE = "sql purge --url sqlite:app.db"
 CREATE = "table create t --columns 'id BIGINT PRIMARY KEY' --shards 1 --rf 1"
-DROP = f"mongodb drop --uri mongodb://{HOST}{TAILS['mongodb']}"
+DROP = f"mongodb drop --url mongodb://{HOST}{TAILS['mongodb']}"
 TOKENS = "tokenserver purge master --oneshot"
 # The schemes that a place expects, and the command. URL stands for the URL.
 COMMANDS = [
     ("postgres mysql", f"{PURGE} --url URL"), ("postgres mysql", f"{PURGE} --with-children --url URL --json"),
     ("postgres", f"{PURGE} --url postgres://{HOST}/shop --replica URL"),
-    ("mysql mongodb", "tenant drop --database shop --store URL"),
+    ("mysql mongodb", "tenant drop --database shop --url URL"),
     ("redis", "redis purge-stats --service 7 --url URL --report report.json"),
     ("redis", f"redis purge-stats --service 7 --url redis://{HOST} --url URL"),
-    ("mongodb", "mongodb drop --database shop --uri URL"), ("mongodb", f"{DROP} --database shop --config-uri URL"),
-    ("mongodb", f"{DROP} --database shop --status-database s --status-uri URL"),
-    ("postgres mysql manticore", f"{CREATE} --node URL"), ("postgres", f"{CREATE} --node sqlite:n1.db --front URL"),
+    ("mongodb", "mongodb drop --database shop --url URL"), ("mongodb", f"{DROP} --database shop --config-url URL"),
+    ("mongodb", f"{DROP} --database shop --status-database s --status-url URL"),
+    ("postgres mysql manticore", f"{CREATE} --node URL"), ("postgres", f"{CREATE} --node sqlite:n1.db --router URL"),
     ("mysql", "table rebalance made --add URL"), ("postgres", "table rebalance made --remove URL"),
     ("postgres", "table node-failover made --node n1 --url URL"),
-    ("postgres mysql", f"{TOKENS} --database URL"), ("http", "collection list --server URL"),
+    ("postgres mysql", f"{TOKENS} --url URL"), ("http", "collection list --server URL"),
     ("http", f"{PURGE} --url sqlite:app.db --server URL"),
     ("postgres", "serve --listen 127.0.0.1:0 --points-store URL --grpc-listen none"),
     # the wrong place
@@ -65,7 +65,7 @@ COMMANDS = [
     ("mongodb", f"{DROP} --database URL"), ("redis", f"redis purge-stats --url redis://{HOST} --service URL"),
     ("postgres", f"{CREATE} --node sqlite:n1.db --dry-run --note URL"),
     ("postgres", "serve --listen URL"), ("postgres", "table status URL"),
-    ("postgres", "purge --filter URL --store sqlite:app.db"),
+    ("postgres", "purge --filter URL --url sqlite:app.db"),
 ]
 JOBS = [
     ("postgres", {"kind": "sql.purge", "store": "URL", "table": "visits", "where": "id = 1"}),
@@ -128,7 +128,7 @@ def test_hooks_and_reasons(folder):
     job = folder.write("job.json", {**JOBS[0][1], "store": "sqlite:app.db", "where": "id = 99"})
     op = str(folder.json("submit", job)["operation"])
     for url in urls_for("postgres"):
-        run(folder, "pause", op, "--reason", url)
+        run(folder, "pause", op, "--note", url)
         run(folder, "resume", op)
     run(folder, "audit")
 

@@ -97,7 +97,7 @@ def a_purge_with_children_waits_too(site):
 @case(long=("postgres", "mariadb"))
 def a_purge_into_a_history_table_waits_too(site):
     site.sql("CREATE TABLE history (id int PRIMARY KEY);")
-    a_run_waits_for_the_new_password(site, "--dest", "shop", "--dest-table", "history")
+    a_run_waits_for_the_new_password(site, "--dest", "shop", "--into", "history")
 
 
 @case("mariadb")
@@ -214,7 +214,7 @@ def issue_login(site, user):
 def the_user_changes_with_the_password(site):
     site.name(COMMAND | AS_JSON, site.plain.replace("drover@", ""))
     issue_login(site, "v_qzqz_1")
-    site.run("legal-hold", "add", "case", "--url", "shop", "--table", "t", "--where", "id = 100", "--reason", "a test")
+    site.run("legal-hold", "add", "case", "--url", "shop", "--table", "t", "--where", "id = 100", "--note", "a test")
     issue_login(site, "v_qzqz_2")
     with site.purging(*PURGE, left=site.left) as process:
         issue_login(site, "v_qzqz_3")

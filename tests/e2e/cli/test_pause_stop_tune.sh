@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # labels: core
 # Control from a second process while the first one runs: status, explain, tune, pause, resume, stop,
-# stop --now, rollback; two owners of one data folder are refused.
+# stop --rollback, rollback; two owners of one data folder are refused.
 set -u
 . "$(dirname "$0")/../lib.sh"
 make_cluster 20000
@@ -30,7 +30,7 @@ expect_json 0 "status from a second process" '.status == "running"' -- "$drover"
 expect 0 "explain names the limit" '\b17\b.*--rate' -- "$drover" explain 1
 expect 6 "a second owner is refused" -- "$drover" run 1 --yes
 expect 6 "work is refused too" -- "$drover" work
-expect 0 "pause" -- "$drover" pause 1 --reason "lunch"
+expect 0 "pause" -- "$drover" pause 1 --note "lunch"
 truth "it pauses" until_true 5 status_is 1 paused
 at_pause=$(sums 'acme.%')
 expect_json 0 "no step is being worked on" '.steps.leased == 0' -- "$drover" status 1
@@ -57,8 +57,8 @@ same "all rows are back" "$(sums 'acme.%')" "$acme"
 
 start "$top/drop" --yes
 truth "a second operation runs" until_true 20 done_at_least 2 10
-"$drover" --quiet stop 2 --now --yes >"$out" 2>&1 || [ $? = 10 ]
-truth "stop --now rolls back" until_true 30 status_is 2 'rolled back'
+"$drover" --quiet stop 2 --rollback --yes >"$out" 2>&1 || [ $? = 10 ]
+truth "stop --rollback rolls back" until_true 30 status_is 2 'rolled back'
 ended 10 "its run ends with 10"
 same "all rows are back again" "$(sums 'acme.%')" "$acme"
 

@@ -277,7 +277,8 @@ def quiet_tells_of_rows_that_stay_or_do_not_come_back(s):
 
 @case
 def a_held_table_has_no_count_and_can_come_back(s):
-    drop = s.start("sql purge --url sqlite:app.db --table events --mode drop --hold 7d --irreversible --allow-all -y")
+    drop = s.start("sql purge --url sqlite:app.db --table events --mode drop --grace-period 7d",
+                   "--irreversible", "--allow-all", "-y")
     until(lambda: s.sql("SELECT 1 FROM sqlite_master WHERE name = 'events_drover_hold'"))
     until(lambda: s.json("status 1")["steps"]["waiting"])
     drop.send_signal(signal.SIGINT)

@@ -49,7 +49,7 @@ truth "again the same" cmp -s "$report" "$top/third.json"
 expect 0 "a rollback shows the table" '^TOTAL +rolled back +[1-9]' -- "$drover" rollback 1 --yes
 "$drover" report 1 --json >"$report"
 same "what was put back is not deleted" "$(reported 'r["status"], r["totals"]["done"], r["put_back"]')" "('rolled back', 0, 4000)"
-"$drover" --quiet tenant drop --store "sqlite:$top/cluster/cluster.db" --database acme --yes --report "$report" >"$out" 2>&1
+"$drover" --quiet tenant drop --url "sqlite:$top/cluster/cluster.db" --database acme --yes --report "$report" >"$out" 2>&1
 same "--quiet prints no table" "$(cat "$out")" ""
 same "a short form writes the report" "$(reported 'r["operation"], r["status"]')" "(2, 'done')"
 "$drover" --quiet rollback 2 --yes
@@ -64,7 +64,7 @@ job slow '{"kind":"tenant.drop","store":"@","database":"acme","tuning":{"rate":4
 slow=$!
 pids="$pids $slow"
 truth "it has begun" until_true 20 done_at_least 4 2
-"$drover" stop 4 --reason "enough for today" >/dev/null 2>&1
+"$drover" stop 4 --note "enough for today" >/dev/null 2>&1
 wait "$slow"
 same "stopped: the report says so" "$(reported 'r["status"], r["reason"], 0 < r["totals"]["done"] < 4000')" \
     "('stopped', 'enough for today', True)"

@@ -2,13 +2,11 @@
 # SPDX-License-Identifier: Apache-2.0
 # labels: core
 """Tables fit the terminal, here and at a daemon, and cut no name. In a pipe, a row is one line with every column."""
-import http.server
 import json
 import re
 import subprocess
 import sys
 import termios
-import threading
 import unicodedata
 
 import paths  # noqa: F401
@@ -118,31 +116,6 @@ def a_plan_and_a_report_fit(s):
     report = shown(s, 80, "report 1")
     for table in steps[:steps.index("")], report[next(i for i, line in enumerate(report) if "STATUS" in line):][:3]:
         assert LONG in " ".join(table) and max(map(width_of, table)) <= 80, table
-
-
-class OlderDaemon(http.server.BaseHTTPRequestHandler):
-    """Answers as 0.5.0 does, which knows no width."""
-
-    def do_POST(self):
-        body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        refusal = {"error": {"code": "INPUT", "message": "unknown key", "field": "width"}}
-        text = json.dumps(refusal if "width" in body else {"exit_code": 0, "stdout": "table\n", "stderr": ""}).encode()
-        self.send_response(400 if "width" in body else 200)
-        self.send_header("Drover-Commands", "1")
-        self.send_header("Content-Length", str(len(text)))
-        self.end_headers()
-        self.wfile.write(text)
-
-    def log_message(self, *_):
-        pass
-
-
-@case
-def an_older_daemon_is_asked_without_the_width(s):
-    with http.server.HTTPServer(("127.0.0.1", 0), OlderDaemon) as server:
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        same(shown(s, 80, f"status --server http://127.0.0.1:{server.server_port}"), ["table"])
-        server.shutdown()
 
 
 sys.exit(run_registered())

@@ -49,7 +49,7 @@ truth "an application's day over gRPC" node "$top/day_grpc.mjs" "http://127.0.0.
 # --- the command line, and a kill in between ------------------------------------------------------------
 # shellcheck disable=SC2086
 {
-    expect_json 0 "create" '. == true' -- "$drover" collection create shop --shard-number 4 $ask
+    expect_json 0 "create" '. == true' -- "$drover" collection create shop --shards 4 $ask
     expect_error 4 "create again" EXISTS shop -- "$drover" collection create shop $ask
     expect 0 "list" '^shop$' -- "$drover" collection list $ask
     expect 0 "show" '\bauto\b.*shard_number 4\b' -- "$drover" collection show shop $ask

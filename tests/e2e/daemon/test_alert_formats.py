@@ -126,7 +126,7 @@ def what_users_wrote_stays_text_in_a_chat(site):
             submit(site, f"{name} <!here> *a*")
             site.drover("alerts", "check", code=UNHEALTHY)
             site.drover("run", str(number), "--yes")
-            site.drover("rollback", str(number), "--yes", "--reason", MARKUP)
+            site.drover("rollback", str(number), "--yes", "--note", MARKUP)
             site.drover("alerts", "check")
             shown = {title: text for title, text, _ in map(read, server.bodies)}
             assert f"{name} <!here> *a*" in shown["drover: owner_missing is firing"], shown

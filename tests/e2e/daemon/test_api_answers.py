@@ -67,9 +67,9 @@ def test_commands_keep_their_shape_when_nothing_is_due(folder):
 
     create = ["table", "create", "t", "--columns", "id BIGINT PRIMARY KEY", "--shards", "1", "--rf", "1",
               "--node", "sqlite:n1.db", "--if-not-exists"]
-    rehearsal = folder.json(*create, "--rehearse")
+    rehearsal = folder.json(*create, "--trial")
     same_shape("table create", folder.json(*create), folder.json(*create))
-    same_shape("--rehearse", rehearsal, folder.json(*create, "--rehearse"))
+    same_shape("--trial", rehearsal, folder.json(*create, "--trial"))
 
 
 def test_a_failure_replaces_the_last_report(folder):
@@ -92,7 +92,7 @@ def test_a_failure_replaces_the_last_report(folder):
         check.that(folder.run("run", "--report", "idle.json", *words).returncode, "the job is missing")
         check.same((folder.path / "idle.json").read_text(), job, "a wrong command line overwrites no other file")
     code, report = report_of("table", "create", "t", "--columns", "id BIGINT PRIMARY KEY", "--shards", "1", "--rf", "1",
-                             "--node", "sqlite:n1.db", "--rehearse")
+                             "--node", "sqlite:n1.db", "--trial")
     check.same((code, report["status"]), (0, "rolled back"), "a rehearsal replaces the failure")
 
 
@@ -112,7 +112,7 @@ def test_the_daemon_keeps_its_shape_when_nothing_is_due(folder):
 
 def test_host_names_come_from_options_and_configuration(folder):
     config = folder.write("hosts.json", {"allowed_hosts": ["proxy.example"]})
-    names = ["--allow-host", "one", "--allow-host", "two", "--api-uri", "http://peer1:1"]
+    names = ["--allow-host", "one", "--allow-host", "two", "--api-url", "http://peer1:1"]
     with folder.daemon("--config", config, *names) as port:
         for host, status in (("proxy.example", 200), ("one", 200), ("two:80", 200), ("peer1", 200), ("three", 403)):
             check.same(ask(port, "GET", "/operations", headers={"Host": host})[0], status, f"Host: {host}")

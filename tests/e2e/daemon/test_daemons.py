@@ -346,7 +346,7 @@ def state_and_bucket_show_no_value_of_a_row(site):
     copies = Vault(DROVER, site.folder / "copies", has_key=False)
     site.shop.sql(f"CREATE TABLE marked (id text PRIMARY KEY, n int); INSERT INTO marked SELECT '{MARK}' || seq, seq"
                   f" FROM {site.shop.series(60)};")
-    Machine(site).drover("sql", "purge", "--url", "shop", "--table", "marked", "--where", "n > 10", "--key", "id",
+    Machine(site).drover("sql", "purge", "--url", "shop", "--table", "marked", "--where", "n > 10", "--order-by", "id",
                          "--allow-scan", "--batch-max", 20, "--yes")
     assert Machine(site).drover("key", "rotate")["resealed"] == 1
     site.shop.sql(f"INSERT INTO marked VALUES ('{MARK}11', 0);")

@@ -67,6 +67,18 @@ def test_a_form_is_read_like_a_command(folder):
             check.same(call("/plans", {"kind": "sql.run", "name": name, "options": {"url": options["url"]}}), 400, name)
 
 
+def test_a_daemon_refuses_unknown_spellings_and_names_its_version(folder):
+    url = create(folder, "shop.db", SHOP)
+    folder.json("sql", "purge", "--url", url, "--table", "orders", "--where", "id < 9")
+    with folder.daemon("--no-catalog") as port:
+        for words in ["stop", "--now", "1"], ["rollback", "--to=1", "1"], ["cleanup", "--state"], ["table", "hold"]:
+            status, text = ask(port, "POST", "/commands", {"arguments": [*words, "--yes"]})
+            check.that(status == 400 and "check that the client" in text, text)  # wording: the only sign
+        form = {"kind": "tenant.drop", "options": {"url": url, "database": "main", "collection": "orders"}}
+        check.same(ask(port, "POST", "/plans", form)[0], 400, "an unknown option does not widen the job")
+    check.same(folder.json("status", "1")["status"], "done", "the operation")
+
+
 def test_a_blocked_operation_has_its_error(folder):
     job = {"kind": "sql.purge", "store": create(folder, "shop.db", SHOP), "table": "orders", "where": "id < 9"}
     with serving(folder) as call:

@@ -148,12 +148,12 @@ def test_output_and_exit_code_are_those_of_the_local_command(folder):
         client.must("rollback", "2", "--yes")
         lines = """status|status 1|status 99|status x|watch|watch 1|watch 2|explain 1|report 1|steps 1
             |steps 1 --status nonsense|audit 1|rollbacks|tune 1|quarantine list|quarantine retry 1|daemons
-            |stores --connect|alerts rules|key list|alerts check --dry-run|cleanup --dry-run|cleanup --dry-run --state
+            |stores --connect|alerts rules|key list|alerts check --dry-run|cleanup --dry-run|cleanup --dry-run --history
             |rollback 1 --dry-run|rollback 1|pause 1|run 1|run 2|archive list|archive verify 1|archive conflicts 2
             |archive show 1 --limit 3|archive show 1 --table none|archive find --key 7|archive find
-            |archive import --dry-run|archive expire 1|archive restore 1 --dry-run|archive export 1 --format csv
+            |archive import --dry-run|archive expire 1|archive export 1 --format csv
             |archive export 1 --key 7 --key 777|archive export 1 --filter {|archive export 9
-            |restore 1 --key 7 --dry-run|archive restore 1 --key 7 --dry-run"""
+            |restore 1 --key 7 --dry-run"""
         lines = [line.split() for line in lines.split("|")] + [
             ["plan", job, "--sample", "2"], ["run", job], [*purge("id > 90"), "--dry-run"], [*purge("id < 0"), "--yes"],
             [*purge("id < 0")], [*purge("nonsense = 1"), "--yes"], [*purge("id = 1", "unknown"), "--yes"],
@@ -227,19 +227,19 @@ def test_tables_use_the_daemons_catalog(folder):
         wait_for("the catalog", lambda: ask(port, "GET", "/readyz")[0] == 200)
         create = *"table create users --shards 2 --rf 1 --node n1 --columns".split(), "id INTEGER PRIMARY KEY"
         check.same(client.json(*create, "--dry-run")["target"], "users", "a dry run with a named node")
-        client.must(*create, "--rehearse", "--yes", code=USAGE)
+        client.must(*create, "--trial", "--yes", code=USAGE)
         client.must("watch", str(client.json(*create, "--yes")["operation"]))
         check.same(len(client.json("table", "status", "users")["shards"]), 2, "table status")
         check.same(len(client.json("table", "route", "users", "7", "8")), 2, "table route")
         check.same(client.json("health", "--recover")["failed"], [], "health --recover")
-        check.same(client.json("cleanup", "--clusters")["errors"], [], "cleanup --clusters")
+        check.same(client.json("cleanup", "--leftovers")["errors"], [], "cleanup --leftovers")
 
 
 def test_steering(folder):
     with served(folder) as (client, _):
         run = client.start(*purge("id <= 90"), "--rate", "2", "--batch-max", "1", "--yes", "--report", "report.json")
         wait_for("the first rows", lambda: rows(folder) < 100)
-        check.same(client.json("pause", "1", "--reason=--a b")["reason"], "--a b", "pause")
+        check.same(client.json("pause", "1", "--note=--a b")["reason"], "--a b", "pause")
         client.must("watch", "1", code=EARLY)
         check.same(client.json("tune", "1", "--rate", "3")["rate"], 3, "tune")
         client.must("resume", "1")
@@ -247,8 +247,8 @@ def test_steering(folder):
         check.same((finish(run).returncode, client.json("status", "1")["wish"]), (130, "pause"), "Ctrl-C")
         report = json.loads((client.path / "report.json").read_text())
         check.same((report["operation"], report["status"]), (1, "unknown"), "its report")
-        client.must("stop", "1", "--now", "--yes")
-        check.same(rows(folder), 100, "stop --now")
+        client.must("stop", "1", "--rollback", "--yes")
+        check.same(rows(folder), 100, "stop --rollback")
         client.must("archive", "expire", "1", "--yes")
         check.same(client.json("cleanup", "--older-than", "0s")["operations"], 1, "cleanup")
 

@@ -174,8 +174,8 @@ test_names_and_zones() {
     expect 0 "$name: the machine's NSS module resolves it" -- "$@"
 
     set -- drover sql purge --url sqlite:app.db --table sessions --dry-run \
-        --older-than 1d --field expires --field-timezone Test/Zone
-    expect_error 4 "$name: an unknown time zone" INPUT field-timezone -- "$@"
+        --older-than 1d --column expires --column-timezone Test/Zone
+    expect_error 4 "$name: an unknown time zone" INPUT column-timezone -- "$@"
     install -D -m 644 "$root/usr/share/zoneinfo/Asia/Tokyo" "$root/usr/share/zoneinfo/Test/Zone"
     expect 0 "$name: a time zone that only this machine has" -- "$@"
 }

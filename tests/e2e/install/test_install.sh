@@ -42,8 +42,8 @@ module() { # module PACKAGE ARGUMENT...
 module postgresql sql purge --url "postgres://app@127.0.0.1:$port/shop" --table t --where "id < 1"
 module mariadb sql purge --url "mysql://app@127.0.0.1:$port/shop" --table t --where "id < 1"
 module redis redis purge-stats --url "redis://127.0.0.1:$port" --service 1
-module mongodb mongodb drop --uri "mongodb://127.0.0.1:$port/?serverSelectionTimeoutMS=100" --database acme
-module manticore tenant drop --store "manticore://127.0.0.1:$port" --database acme
+module mongodb mongodb drop --url "mongodb://127.0.0.1:$port/?serverSelectionTimeoutMS=100" --database acme
+module manticore tenant drop --url "manticore://127.0.0.1:$port" --database acme
 set -- serve --listen "127.0.0.1:$port" --grpc-listen 127.0.0.1:0
 expect_error 4 "gRPC is asked for" UNSUPPORTED ' drover-collections\b' -- timeout 60 drover "$@"
 dpkg-deb -x debs/drover-collections_*.deb .

@@ -16,7 +16,7 @@ class HoldSite(Site):
         return json.JSONDecoder().raw_decode(self.drover("--json", *args, code=code))[0]
 
     def hold(self, name, table, where=None, *options, url=None, code=0):
-        args = ["legal-hold", "add", name, "--url", url or self.url, "--reason", "case 17", *options]
+        args = ["legal-hold", "add", name, "--url", url or self.url, "--note", "case 17", *options]
         args += (["--table", table] if table else []) + (["--where", where] if where else [])
         return self.drover(*args, code=code) if code else self.json(*args)
 
@@ -31,7 +31,7 @@ class HoldSite(Site):
 
     def drop(self, table, code=0):
         return self.drover("sql", "purge", "--url", self.url, "--table", table, "--mode", "drop", "--irreversible",
-                           "--hold-days", "0", "--yes", code=code)
+                           "--grace-period", "0", "--yes", code=code)
 
     def schema(self, name):
         """Makes another schema or database, and gives a URL whose sessions begin there."""

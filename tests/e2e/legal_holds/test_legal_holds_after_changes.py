@@ -283,13 +283,13 @@ def children_are_named_or_held(s):
     assert s.hold("h", "c_accounts", "id = 4", "--with-children") == added
     s.sql("INSERT INTO c_items VALUES (200, 3), (201, 4);")
     for table in "replies", "notes", "items", "orders":
-        s.purge(f"c_{table}", "id > 0", "--whole-table")
+        s.purge(f"c_{table}", "id > 0", "--allow-all")
     assert s.ids("c_orders") == list(range(3, 50, 10)) == s.ids("c_notes")
     assert s.ids("c_items") == [*range(2, 100, 10), 200] and s.ids("c_replies") == [1, 3, 5, 7]
     s.drop("c_replies", code=REFUSED)
     s.fill("c_later", "id INT PRIMARY KEY, item INT, FOREIGN KEY (item) REFERENCES c_items(id)", "n, 200", 2)
     s.sql("UPDATE c_later SET item = NULL WHERE id = 2;")
-    s.purge("c_later", "id > 0", "--whole-table")
+    s.purge("c_later", "id > 0", "--allow-all")
     assert s.ids("c_later") == [1]
     s.sql("ALTER TABLE c_accounts ADD up INT REFERENCES c_accounts(id);" if s.kind in QUICK else
           "ALTER TABLE c_accounts ADD up INT, ADD FOREIGN KEY (up) REFERENCES c_accounts(id);")
@@ -306,9 +306,9 @@ def a_child_with_an_unreadable_name_releases_nothing(s):
     s.fill("u_later", "id INT PRIMARY KEY, parent INT REFERENCES u_parents(id)", "n, n", 2)
     shell = ["sqlite3", s.url.removeprefix("sqlite:")]
     subprocess.run([*shell, b"CREATE TABLE u_\xe9 (parent INT REFERENCES u_parents(id))"], check=True)
-    s.purge("u_later", "id > 0", "--whole-table", code=INPUT)
+    s.purge("u_later", "id > 0", "--allow-all", code=INPUT)
     subprocess.run([*shell, b"DROP TABLE u_\xe9"], check=True)
-    s.purge("u_later", "id > 0", "--whole-table")
+    s.purge("u_later", "id > 0", "--allow-all")
     assert s.ids("u_later") == [1]
 
 
@@ -323,7 +323,7 @@ def children_are_found_through_cycles_and_many_paths(s):
           "ALTER TABLE level0 ADD back INT, ADD FOREIGN KEY (back) REFERENCES level2(id);")
     s.sql("INSERT INTO level0 VALUES (4, 0, 0, 2);")
     assert s.hold("h", "level0", "id = 1", "--with-children")["items"] == 2 + 1 + 2 + 2 + 2
-    s.purge("level4", "id > 0", "--whole-table")
+    s.purge("level4", "id > 0", "--allow-all")
     assert s.ids("level4") == [1, 2]
 
 

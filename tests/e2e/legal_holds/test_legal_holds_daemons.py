@@ -28,7 +28,7 @@ def running_daemons_obey_a_new_hold(site):
         purge.wait_for_progress()
         table = list(purge.tables)[-1]
         counsel.drover("legal-hold", "add", table, "--url", "shop", "--table", table, "--where", "id % 3 = 0",
-                       "--reason", "case 17")
+                       "--note", "case 17")
         query = f"SELECT id FROM {purge.name} WHERE id % 3 = 0 ORDER BY id;"
         held.append((query, site.shop.sql(query)))
         purge.hurry(counsel)
@@ -44,7 +44,7 @@ def running_daemons_obey_a_new_hold(site):
 
 def hold(machine, purge, name, where="id % 3 = 0", code=0):
     return machine.drover("legal-hold", "add", name, "--url", "shop", "--table", purge.name, "--where", where,
-                          "--reason", "case 17", code=code)
+                          "--note", "case 17", code=code)
 
 
 def active(machine):

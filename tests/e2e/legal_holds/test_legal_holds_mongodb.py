@@ -12,12 +12,12 @@ from harness import BLOCKED, INPUT, REFUSED, UNHEALTHY, same
 
 
 def hold(s, name, *words, exit_code=0):
-    words = "legal-hold", "add", name, "--url", s.servers.url, "--database", DB, "--reason", "case 17", *words
+    words = "legal-hold", "add", name, "--url", s.servers.url, "--database", DB, "--note", "case 17", *words
     return s.drover.run(*words, exit_code=exit_code) if exit_code else s.drover.json(*words)["items"]
 
 
 def warnings(s, name, *words):
-    return s.drover.json("legal-hold", "add", name, "--url", s.servers.url, "--database", DB, "--reason", "case 17",
+    return s.drover.json("legal-hold", "add", name, "--url", s.servers.url, "--database", DB, "--note", "case 17",
                          *words)["warnings"]
 
 
@@ -35,8 +35,8 @@ def orders(count=200):
 def held_documents_stay_in_a_purge_and_a_drop(s):
     s.fill("orders", orders(), "at")
     s.fill("other", orders(20))
-    same(hold(s, "four", "--collection", "orders", "--filter", "{account: 4}"), 20)
-    hold(s, "bad", "--collection", "orders", "--filter", "{account: {$nope: 4}}", exit_code=INPUT)
+    same(hold(s, "four", "--table", "orders", "--filter", "{account: 4}"), 20)
+    hold(s, "bad", "--table", "orders", "--filter", "{account: {$nope: 4}}", exit_code=INPUT)
     plan = s.drover.json(*s.words(*by_age("orders"), "--dry-run"))
     same((plan["estimated"], plan["held"]), (171, 19))
     same(s.purge(*by_age("orders")), 171)
@@ -51,7 +51,7 @@ def held_documents_stay_in_a_purge_and_a_drop(s):
 def a_hold_in_mid_run_and_a_renamed_collection(s):
     s.fill("orders", orders(), "at")
     s.killed("erase.before@3=kill", *by_age("orders"), "--batch-min", "20", "--batch-max", "20")
-    hold(s, "low", "--collection", "orders", "--filter", "{account: {$lt: 5}}")
+    hold(s, "low", "--table", "orders", "--filter", "{account: {$lt: 5}}")
     there = [n for n in s.values("orders") if n % 10 < 5 or n >= 190]
     s.drover.run("run", "1", "--yes")
     same(s.values("orders"), there)
@@ -62,7 +62,7 @@ def a_hold_in_mid_run_and_a_renamed_collection(s):
 def masks_stay_on_held_documents_until_the_release(s):
     s.fill("orders", ({**order, "name": "somebody"} for order in orders(20)))
     s.purge("--collection", "orders", "--filter", "{_id: {$gt: 0}}", "--mask", "name=null", command="mask")
-    hold(s, "four", "--collection", "orders", "--filter", "{account: 4}")
+    hold(s, "four", "--table", "orders", "--filter", "{account: 4}")
     same(s.drover.json("rollback", "1", "--dry-run")["legal_holds"], {"four": 2})
     same(s.drover.json("rollback", "1", "--yes")["items"]["conflicts"], 2)
     same(s.run(count="orders", query={"name": None, "account": 4})["n"], 2)
@@ -76,7 +76,7 @@ def an_archive_from_before_a_renaming_stays(s):
     s.fill("orders", orders(20), "at")
     same(s.purge(*by_age("orders")), 10)
     s.client.admin(renameCollection=f"{DB}.orders", to=f"{DB}.renamed")
-    hold(s, "four", "--collection", "renamed", "--filter", "{account: 4}")
+    hold(s, "four", "--table", "renamed", "--filter", "{account: 4}")
     s.drover.run("archive", "expire", "1", "--yes", exit_code=REFUSED)
 
 
@@ -84,7 +84,7 @@ def held_files_keep_their_chunks(s):
     s.fill("fs.files", ({"_id": n, "owner": n % 2, "uploadDate": date(100 if n else 0)} for n in range(6)),
            "uploadDate")
     s.fill("fs.chunks", ({"_id": n, "files_id": n // 2, "n": n % 2} for n in range(12)), "files_id")
-    same(hold(s, "odd", "--collection", "fs.files", "--filter", "{owner: 1}"), 3)
+    same(hold(s, "odd", "--table", "fs.files", "--filter", "{owner: 1}"), 3)
     s.purge(*by_age("fs.files", "uploadDate"))
     same((s.values("fs.files"), s.values("fs.chunks")), ([0, 1, 3, 5], [0, 1, 2, 3, 6, 7, 10, 11]))
     s.purge(command="drop")
@@ -94,7 +94,7 @@ def held_files_keep_their_chunks(s):
 def held_measurements_stay(s):
     s.run(create="series", timeseries={"timeField": "at", "metaField": "sensor"})
     s.fill("series", ({"at": date(100 if n < 50 else 0), "sensor": n % 3, "n": n} for n in range(60)))
-    same(hold(s, "some", "--collection", "series", "--filter", "{n: {$lt: 7}}"), 7)
+    same(hold(s, "some", "--table", "series", "--filter", "{n: {$lt: 7}}"), 7)
     s.purge(*by_age("series"))
     same(s.values("series", "n"), [*range(7), *range(50, 60)])
 
@@ -103,8 +103,8 @@ def a_count_follows_a_renaming_and_sees_every_loss(s):
     s.fill("orders", orders(), "at")
     s.fill("fs.files", ({"_id": n, "length": 3 * n, "chunkSize": 2} for n in range(3)))
     s.fill("fs.chunks", ({"_id": n, "files_id": file} for n, file in enumerate((1, 1, 2, 2, 2))), "files_id")
-    same(hold(s, "four", "--collection", "orders", "--filter", "{account: 4}"), 20)
-    same(hold(s, "files", "--collection", "fs.files"), 3)
+    same(hold(s, "four", "--table", "orders", "--filter", "{account: 4}"), 20)
+    same(hold(s, "files", "--table", "fs.files"), 3)
     s.killed("erase.before@3=kill", *by_age("orders"), "--batch-min", "20", "--batch-max", "20")
     s.run(delete="orders", deletes=[{"q": {"_id": 4}, "limit": 1}])
     s.drover.run("run", "1", "--yes", exit_code=BLOCKED)
@@ -125,9 +125,9 @@ def what_the_server_removes_is_warned_of_and_left_to_health(s):
     s.fill("log", orders(1))
     s.fill("series", orders(1))
     for name in ("sessions", "log", "series"):
-        (text,) = warnings(s, name, "--collection", name)
+        (text,) = warnings(s, name, "--table", name)
         assert f"{DB}.{name}" in text, text
-    same(warnings(s, "plain", "--collection", "orders", "--filter", "{account: 4}"), [])
+    same(warnings(s, "plain", "--table", "orders", "--filter", "{account: 4}"), [])
     s.killed("erase.before@3=kill", *by_age("orders"), "--batch-min", "20", "--batch-max", "20")
     s.run(delete="sessions", deletes=[{"q": {"_id": 4}, "limit": 1}])
     s.drover.run("run", "1", "--yes")
@@ -141,17 +141,17 @@ def an_id_is_held_in_each_of_its_types(s):
     s.fill("orders", ({"_id": n, "user": users[n % 5], "at": date(100 if n else 0)} for n in range(25)), "at")
     for n, query in enumerate((f"{{user: '{text}'}}", f"{{user: ObjectId('{text}')}}", "{user: {$eq: '42'}}",
                                "{$or: [{user: {$in: [42]}}, {user: UUID('0123456789abcdef0123456789abcdef')}]}")):
-        same(hold(s, f"h{n}", "--collection", "orders", "--filter", query), 10)
+        same(hold(s, f"h{n}", "--table", "orders", "--filter", query), 10)
     same(s.purge(*by_age("orders")), 5)
 
 
 def a_hold_means_the_same_to_every_job(s):
     s.run(create="series", timeseries={"timeField": "at"}, collation={"locale": "en", "strength": 2})
     s.fill("series", ({"at": date(100 if n else 0), "user": "ann"} for n in range(5)))
-    hold(s, "other-case", "--collection", "series", "--filter", "{user: 'ANN'}", exit_code=INPUT)
-    hold(s, "random", "--collection", "series", "--filter", "{$expr: {$lt: [{$rand: {}}, 0.5]}}", exit_code=INPUT)
+    hold(s, "other-case", "--table", "series", "--filter", "{user: 'ANN'}", exit_code=INPUT)
+    hold(s, "random", "--table", "series", "--filter", "{$expr: {$lt: [{$rand: {}}, 0.5]}}", exit_code=INPUT)
     url = s.servers.url.replace("/?", f"/{DB}?")
-    record = s.drover.json("legal-hold", "add", "ann", "--url", url, "--reason", "case 17", "--collection", "series",
+    record = s.drover.json("legal-hold", "add", "ann", "--url", url, "--note", "case 17", "--table", "series",
                            "--filter", "{user: 'ann', $expr: {$lt: ['$at', '$$NOW']}}")
     same((record["selection"]["database"], "$$NOW" in record["selection_text"]), (DB, False))
     s.fill("series", [{"at": date(100), "user": "Ann"}])

@@ -17,7 +17,7 @@ LOW = json.dumps({"must": [{"key": "n", "range": {"lt": 10}}]})
 def held_points_stay_under_any_name(s):
     s.create()
     s.alias("held_alias", s.name)
-    hold = "legal-hold", "add", "low", "--url", s.server.url, "--reason", "case 17", "--collection", "held_alias"
+    hold = "legal-hold", "add", "low", "--url", s.server.url, "--note", "case 17", "--table", "held_alias"
     purge = "qdrant", "purge", "--url", s.server.url, "--collection", s.name, "--filter", ACME, "--allow-scan", "--yes"
     s.drover(*hold, "--filter", '{"mst": []}', code=INPUT)
     assert s.json(*hold, "--filter", LOW)["items"] == 10
@@ -42,7 +42,7 @@ def a_count_covers_both_collections_of_a_moved_alias(s):
 
     s.create()
     s.alias("counted_alias", s.name)
-    s.drover("legal-hold", "add", "low", "--url", s.server.url, "--reason", "case 17", "--collection", "counted_alias",
+    s.drover("legal-hold", "add", "low", "--url", s.server.url, "--note", "case 17", "--table", "counted_alias",
              "--filter", LOW)
     s.create(name="counted_copy")
     s.server.call("POST", "/collections/aliases", {"actions": [{"delete_alias": {"alias_name": "counted_alias"}}]})

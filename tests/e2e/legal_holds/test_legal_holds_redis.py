@@ -11,7 +11,7 @@ from harness import BLOCKED, KILLED, UNHEALTHY
 
 
 def hold(site, name, url, *words):
-    return site.run("legal-hold", "add", name, "--url", url, "--reason", "case 17", *words)["items"]
+    return site.run("legal-hold", "add", name, "--url", url, "--note", "case 17", *words)["items"]
 
 
 @case(REDIS)
@@ -59,7 +59,7 @@ def a_rollback_overwrites_no_held_key(site):
     hold(site, "metric", server.url, "--key", keys[1])
     assert site.rollback() == (2, 1, 0)
     assert [server("GET", key) for key in keys] == [b"1", b"2", b"1"]
-    site.run("legal-hold", "release", "metric", "--reason", "settled")
+    site.run("legal-hold", "release", "metric", "--note", "settled")
     site.rollback()
     assert server("GET", keys[1]) == b"1"
 
@@ -87,7 +87,7 @@ def each_key_of_a_cluster_counts_once(site):
 @case(REDIS)
 def keys_that_expire_are_warned_of_and_left_to_health(site):
     def warnings(name, *words):
-        return site.run("legal-hold", "add", name, "--url", server.url, "--reason", "case 17", *words)["warnings"]
+        return site.run("legal-hold", "add", name, "--url", server.url, "--note", "case 17", *words)["warnings"]
 
     server = site.server("maxmemory 1gb", "maxmemory-policy volatile-lru")
     server.many(("SET", f"{kind}:{n}", n) for kind in ("user", "session", "junk") for n in range(10))

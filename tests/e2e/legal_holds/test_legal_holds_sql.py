@@ -67,7 +67,7 @@ def lists_keyless_tables_filters_and_moves_obey(s):
     assert s.items()["held"] == 10
     s.purge("keyless", "account < 8", "--allow-no-key")
     assert len(s.ids("keyless", "account < 8")) == len(s.ids("keyless", "account = 4")) == 10
-    s.purge("listed", "id <= 200", "--dest", s.url, "--dest-table", "listed_history")
+    s.purge("listed", "id <= 200", "--dest", s.url, "--into", "listed_history")
     assert s.ids("listed_history") == [n for n in range(101, 201) if n % 10 != 4]
     database = s.json("legal-hold", "list")["legal_holds"][0]["selection"]["database"]
     with open(s.data + ".job", "w") as job:
@@ -117,7 +117,7 @@ def tenant_drop_leaves_held_rows_and_their_parents(s):
     s.hold("child", "t_children", "id = 3")
 
     def drop(*tables, options=(), code=0):
-        names = [word for table in tables for word in ("--collection", "t_" + table)]
+        names = [word for table in tables for word in ("--table", "t_" + table)]
         s.drover("tenant", "drop", "--url", s.url, "--database", database, *names, *options, "--yes", code=code)
     drop("parents", "children", options=["--drop-when-empty"], code=REFUSED)
     drop("parents", "children")
@@ -175,7 +175,7 @@ def whole_tables_are_refused_and_a_pending_drop_waits(s):
     table = "sql", "purge", "--url", s.url, "--irreversible", "--yes", "--table"
     for mode in ("drop",) if s.kind == "sqlite" else ("drop", "truncate"):
         assert "legal hold h" in s.drover(*table, "whole", "--mode", mode, code=REFUSED)
-    s.drover(*table, "pending", "--mode", "drop", "--hold-days", "0", fault="worker.finished=kill", code=KILLED)
+    s.drover(*table, "pending", "--mode", "drop", "--grace-period", "0", fault="worker.finished=kill", code=KILLED)
     s.hold("later", "pending_drover_hold")
     with running(DROVER, "--data", s.data, "run", "1", "--yes"):
         until(lambda: "legal hold later" in s.drover("explain", "1"))
@@ -261,7 +261,7 @@ def masks_and_ages_leave_held_rows_out(s):
     s.fill("bills", "id INT PRIMARY KEY, person INT, FOREIGN KEY (person) REFERENCES people(id)", "n, n + 10", 2)
     s.hold("oldest", "people", "id <= 3")
     s.hold("bills", "bills", "person IN (SELECT id FROM people WHERE name = 'ann' AND id = 11)")
-    plan = s.summary("people", "id < 10", "--older-than", "30d", "--field", "seen")
+    plan = s.summary("people", "id < 10", "--older-than", "30d", "--column", "seen")
     assert (plan["held"], plan["oldest_overdue"][:10]) == (3, "2017-07-18"), plan
     s.drover("run", *write_job(s, kind="sql.mask", table="people", where="id < 20", mask={"name": None}), "--yes")
     assert s.ids("people", "name = 'ann'") == [1, 2, 3, 11, 20] and s.items()["held"] == 4
@@ -281,10 +281,10 @@ def a_sharded_table_is_held_on_every_shard(s):
     s.hold("shard", "users_s0", url=f"sqlite:{nodes[0]}", code=INPUT)
     assert s.hold("h", "users", "account = 1", url="catalog:tables")["items"] == 4
     s.drover("table", "rebalance", "users", "--add", f"sqlite:{nodes[2]}", "--remove", f"sqlite:{nodes[0]}",
-             "--hold", "0s", "--yes")
+             "--grace-period", "0s", "--yes")
     items = s.json("sql", "purge", "--table", "users", "--where", "id < 12", "--allow-scan", "--yes")["items"]
     assert (items["done"], items["held"]) == (7, 4), items
-    s.drover("table", "drop", "users", "--hold", "0s", "--yes", code=REFUSED)
+    s.drover("table", "drop", "users", "--grace-period", "0s", "--yes", code=REFUSED)
     s.drover("table", "exec", "users", "--do", "DELETE FROM {shard}", "--undo", "SELECT 1 FROM {shard}", "--yes",
              code=REFUSED)
     assert "legal hold h" in s.drover("table", "exec", "users", "--do", "ALTER TABLE {shard} /* it's */ DROP account",
@@ -320,7 +320,7 @@ def adding_and_releasing_need_their_own_role(s):
         assert json.loads(command("boss", *s.job("served", "id <= 100")).stdout)["items"]["held"] == 10
         assert command("boss", "legal-hold", "release", "h").returncode != 0
         assert call("boss", "/legal-holds/h/release", {})[0] == 403
-        add = "legal-hold", "add", "other", "--url", s.url, "--table", "served", "--reason", "case 18"
+        add = "legal-hold", "add", "other", "--url", s.url, "--table", "served", "--note", "case 18"
         assert json.loads(command("counsel", *add).stdout)["items"] == 510
         released = call("counsel", "/legal-holds/h/release", {"reason": "settled"})[1]
         assert (released["released_by"], released["warnings"]) == ("api:counsel", [])
@@ -366,15 +366,15 @@ def the_record_is_kept_and_mistakes_are_refused(s):
                                      ("h", "recorded", "1 = 1; DELETE FROM recorded", INPUT),
                                      ("h", None, "id = 1", INPUT), ("h", "missing", None, NOT_FOUND)):
         s.hold(name, table, where, code=code)
-    s.drover("legal-hold", "add", "h", "--url", s.url, "--match", "a*", "--reason", "r", code=INPUT)
-    s.drover("legal-hold", "add", "h", "--url", s.url, "--table", "recorded", "--where", "", "--reason", "r",
+    s.drover("legal-hold", "add", "h", "--url", s.url, "--match", "a*", "--note", "r", code=INPUT)
+    s.drover("legal-hold", "add", "h", "--url", s.url, "--table", "recorded", "--where", "", "--note", "r",
              code=INPUT)
     first = s.hold("h", "recorded", "account = 4")
     assert s.data in s.drover("legal-hold", "add", "h", "--url", s.url, "--table", "recorded", "--where", "account = 4",
-                              "--reason", "r")
+                              "--note", "r")
     assert s.hold("h", "recorded", "account = 4") == first
     s.hold("h", "recorded", "account = 5", code=INPUT)
-    s.drover("legal-hold", "release", "h", "--reason", "settled")
+    s.drover("legal-hold", "release", "h", "--note", "settled")
     s.drover("legal-hold", "release", "h", code=NOT_FOUND)
     assert s.hold("h", None)["items"] >= 600
     assert s.json(*s.job("recorded", "id < 100"))["held"] == 99

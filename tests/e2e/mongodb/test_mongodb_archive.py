@@ -69,7 +69,7 @@ def every_type(shop):
     drover = shop.drover
     shop.insert({"_id": i, "v": value} for i, value in enumerate(EVERY_TYPE))
     whole = shop.documents()
-    sample = drover.json("mongodb", "drop", "--uri", shop.uri, "--database", TENANT, "--dry-run", "--sample", "3")
+    sample = drover.json("mongodb", "drop", "--url", shop.uri, "--database", TENANT, "--dry-run", "--sample", "3")
     shop.erase_in_batches(10)
     documents = lines(drover)
     same(as_bytes(documents), whole)
@@ -197,7 +197,7 @@ def one_id_on_two_shards_and_a_kill(shop):
     mongo_tool.on_each(shop.client, namespace, [{"k": 0}, {"k": 100}], mongo_tool.shards(shop.client))
     shop.insert({"_id": i, "k": base + i} for base in (0, 100) for i in range(30))
     whole = shop.documents()
-    words = shop.drover.command("mongodb", "drop", "--uri", shop.uri, "--database", TENANT, "--yes", "--quiet",
+    words = shop.drover.command("mongodb", "drop", "--url", shop.uri, "--database", TENANT, "--yes", "--quiet",
                                 "--batch-min", "10", "--batch-max", "10")
     run_until_killed(words, "archive.put.synced@4")
     gone = set(whole) - set(shop.documents())

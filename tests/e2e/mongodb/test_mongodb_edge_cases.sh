@@ -7,7 +7,7 @@ set -u
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/../lib.sh"
 . "$here/mongodb_lib.sh"
-erase() { fresh && "$drover" mongodb drop --uri "$URI" --database "$T" --yes "$@"; }
+erase() { fresh && "$drover" mongodb drop --url "$URI" --database "$T" --yes "$@"; }
 places() { $tool places "$T" ranged hashed compound mixed; }
 sample 60
 

@@ -230,7 +230,7 @@ def orphans(cluster, drover):
         everything = "mongodb", "purge", "--url", direct(cluster), "--database", TENANT, "--collection", "ranged", \
             "--filter", '{"absent": null}', "--allow-scan", "--dry-run"
         drover.run(*everything, exit_code=3)
-        drover.run(*everything, "--whole-collection")
+        drover.run(*everything, "--allow-all")
         drover.start(*drover.live(direct(cluster), **JOB))
         drover.wait_until_explained("orphanCleanupDelaySecs", cause="hold")
         same((cluster.left(), drover.items_done(), stored(cluster)), (0, DOCUMENTS, 100))

@@ -60,7 +60,7 @@ $tool fill "$T" shell 0 8 '{"n": "$n", "name": "Ann", "at": {"$date": {"$numberL
     "u": {"$binary": {"base64": "AAAAAAAAAAAAAAAAAAAAAQ==", "subType": "04"}},
     "o": {"$oid": "000000000000000000000001"}}'
 uuid=00000000-0000-0000-0000-000000000001
-purge() { "$drover" purge --store "$URI" --database "$T" --collection shell --allow-scan --yes --quiet --filter "$@"; }
+purge() { "$drover" purge --url "$URI" --database "$T" --collection shell --allow-scan --yes --quiet --filter "$@"; }
 for wrong in "u: '$uuid'" 'o: {$lt: new Date()}' 'name: {$ne: NumberLong(1)}' 'n: /1/' 'at: {$in: [true]}' \
     'at: {$lt: {$date: "2024-11-31T00:00:00Z"}}' 'at: {$lt: ISODate("2023-02-29")}'; do
     expect_error 4 "purge refuses $wrong" INPUT -- purge "{$wrong}"

@@ -39,7 +39,7 @@ def ids(cluster, name, query):
 
 
 def drop(cluster, name, query, *options):
-    return ("mongodb", "drop", "--uri", f"mongodb://{cluster.address}", "--database", TENANT, "--collection", name,
+    return ("mongodb", "drop", "--url", f"mongodb://{cluster.address}", "--database", TENANT, "--collection", name,
             "--filter", json.dumps(query), *options)
 
 

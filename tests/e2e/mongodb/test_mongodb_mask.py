@@ -112,8 +112,8 @@ def plan_refuses_what_does_not_fit(site):
 def an_age_masks_once_and_spares_what_is_held(site):
     site.fill("visits", [{"_id": i, "at": date(i + 0.5), "ip": f"10.0.0.{i}"} for i in range(60)], "at")
     given = *by_age("visits"), "--mask", "ip=null"
-    site.drover.run("legal-hold", "add", "case", "--url", site.servers.url, "--database", DB, "--collection", "visits",
-                    "--filter", "{_id: 40}", "--reason", "court")
+    site.drover.run("legal-hold", "add", "case", "--url", site.servers.url, "--database", DB, "--table", "visits",
+                    "--filter", "{_id: 40}", "--note", "court")
     same(site.purge(*given, command="mask"), 29)
     same([key for key, one in documents(site, "visits").items() if one["ip"]], [*range(30), 40])
     assert is_nothing_due(site, *given) and site.answer["oldest_overdue"] is None

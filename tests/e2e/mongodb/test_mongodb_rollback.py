@@ -58,7 +58,7 @@ class Shop:
         return bytes(entry["options"].raw), indexes
 
     def erase(self, *options):
-        self.drover.run("mongodb", "drop", "--uri", self.uri, "--database", TENANT, "--yes", "--quiet", *options)
+        self.drover.run("mongodb", "drop", "--url", self.uri, "--database", TENANT, "--yes", "--quiet", *options)
 
     def erase_in_batches(self, size):
         self.erase("--batch-min", str(size), "--batch-max", str(size), "--target-ms", "60000")
@@ -120,7 +120,7 @@ def named_store(shop):
     (shop.drover.folder / "data").mkdir()
     (shop.drover.folder / "data/drover.json").write_text(json.dumps({"stores": {"docs": shop.uri}}))
     shop.uri = "docs"
-    shop.erase("--config-uri", "docs", "--status-uri", "docs", "--status-database", "named_drover")
+    shop.erase("--config-url", "docs", "--status-url", "docs", "--status-database", "named_drover")
     same(shop.documents(), [])
     assert shop.client.all("named_drover", {"listCollections": 1})
     shop.roll_back(20, {})
@@ -309,7 +309,7 @@ def index_added_after_planning(cluster, drover):
     shop = Shop(cluster.router, f"mongodb://{cluster.address}", drover)
     shop.insert(numbered(5))
     with FailPoint(cluster.router, "failCommand", failCommands=["delete"], errorCode=24):
-        drover.start("mongodb", "drop", "--uri", shop.uri, "--database", TENANT, "--drop-when-empty", "--yes")
+        drover.start("mongodb", "drop", "--url", shop.uri, "--database", TENANT, "--drop-when-empty", "--yes")
         wait_for("the plan", lambda: "drover explain" in (drover.folder / "output").read_text())
         shop.index("late", {"n": 1})
     drover.finish(9)
@@ -356,7 +356,7 @@ def standalone(cluster, drover):
         client.admin(setParameter=1, ttlMonitorEnabled=False)
         shop.insert([{"_id": 20, "n": 1, "at": YEAR_2001}])
         whole = shop.definition(), shop.documents()
-        drover.run("mongodb", "drop", "--uri", shop.uri, "--database", TENANT, "--dry-run",
+        drover.run("mongodb", "drop", "--url", shop.uri, "--database", TENANT, "--dry-run",
                    "--write-concern", '{"w": 2}', exit_code=3)
         shop.erase("--drop-when-empty")
         drover.run("rollback", "1", "--yes", "--url", f"mongodb://{cluster.address}", exit_code=3)

@@ -107,7 +107,7 @@ def roles_are_tried_before_anything_goes(site):
     site.purge(query=TENANT, url=url["deleter"], code=STORE)
     site.purge(query=TENANT, url=url["blinkered"], code=REFUSED)
     site.purge(query=TENANT, url=site.url.replace("admin@", "nobody@"), code=STORE)
-    site.purge("--older-than", "0", "--field", "at", "--drop-indices", "--allow-all", index=f"{site.name}-old",
+    site.purge("--older-than", "0", "--column", "at", "--drop-indices", "--allow-all", index=f"{site.name}-old",
                url=url["enough"], code=STORE)
     same((site.documents(), site.ids(f"{site.name}-old")), (before, {"1"}))
     purge_and_undo(site, url["enough"])

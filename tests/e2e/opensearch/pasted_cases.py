@@ -73,7 +73,7 @@ def the_job_has_the_clause_and_the_plan_warns_of_a_page_size(site):
     job = {"kind": "opensearch.purge", "store": site.url, "index": site.name, "query": "tenant : acme"}
     (site.folder / "job.json").write_text(json.dumps(job))
     assert '{"match":{"tenant":"acme"}}' in site.drover("plan", site.folder / "job.json").stdout
-    site.drover("opensearch", "purge", "--url", site.url, "--table", site.name, "--query", job["query"], "--yes")
+    site.drover("opensearch", "purge", "--url", site.url, "--index", site.name, "--query", job["query"], "--yes")
     assert '{"match": {"tenant": "acme"}}' in json.dumps(site.json("status", "last"))
 
 

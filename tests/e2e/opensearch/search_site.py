@@ -15,7 +15,7 @@ from opensearch_server import PASSWORD
 OPENSEARCH = ("opensearch", "opensearch-2")
 FLAVOURS = (*OPENSEARCH, "elasticsearch")
 OLD, NEW = "2020-01-02T03:04:05Z", "2999-01-01T00:00:00Z"
-BY_AGE = ("--older-than", "90d", "--field", "at")
+BY_AGE = ("--older-than", "90d", "--column", "at")
 cases = {flavour: [] for flavour in FLAVOURS}
 
 

@@ -63,8 +63,8 @@ def bad_input_deletes_nothing(site):
             ("400", {"term": {"tenant": "abc"}}),
             ("term", {}), ("term", {"term": 1}), ("term", {**TENANT, "size": 1})]:
         assert named in site.purge(query=query, code=INPUT).stderr, query
-    assert "text" in site.purge("--older-than", "1d", "--field", "email", code=INPUT).stderr
-    assert "at" in site.purge("--older-than", "1d", "--field", "att", code=INPUT).stderr
+    assert "text" in site.purge("--older-than", "1d", "--column", "email", code=INPUT).stderr
+    assert "at" in site.purge("--older-than", "1d", "--column", "att", code=INPUT).stderr
     same(site.documents(), before)
 
 
@@ -96,7 +96,7 @@ def an_age_reads_dates_and_numbers(site):
                     f"{site.name}-{name}", 1, mappings={"properties": {"at": mapping}})
     site.put({"wrong unit": {"at": now}}, f"{site.name}-date")
     before = site.documents(f"{site.name}-*")
-    site.purge("--older-than", "0", "--field", "at", index=f"{site.name}-*")
+    site.purge("--older-than", "0", "--column", "at", index=f"{site.name}-*")
     same(set(site.documents(f"{site.name}-*")), {key for key in before if key[1] != "old"})
     site.put({"other unit": {"at": now - 900}, "old": {"at": (now - 900) * 1000}}, f"{site.name}-millis")
     site.purge(*BY_AGE, index=f"{site.name}-millis", code=REFUSED)

@@ -3,7 +3,7 @@
 from harness import KILLED, same
 from search_site import NEW, OLD, OPENSEARCH, case
 
-BY_AGE = ("--older-than", "90d", "--field", "@timestamp")
+BY_AGE = ("--older-than", "90d", "--column", "@timestamp")
 FAILED = {str(n): {"@timestamp": OLD, "status": "failed"} for n in range(5)}
 
 

@@ -88,12 +88,12 @@ def an_incomplete_source_is_refused(site):
         assert "_source" in site.purge(query=TENANT, index=index, code=REFUSED).stderr
         same(len(site.ids(index)), 60)
         if name == "disabled":
-            site.purge("--allow-misfits", query=TENANT, index=index, code=REFUSED)
+            site.purge("--allow-rejected", query=TENANT, index=index, code=REFUSED)
             site.purge("--irreversible", query=TENANT, index=index)
             same(len(site.ids(index)), 40)
         else:
-            assert "incomplete_undo" in site.warnings("--allow-misfits", query=TENANT, index=index)
-            site.purge("--allow-misfits", query=TENANT, index=index)
+            assert "incomplete_undo" in site.warnings("--allow-rejected", query=TENANT, index=index)
+            site.purge("--allow-rejected", query=TENANT, index=index)
             site.roll_back()
             same(len(site.ids(index)), 60)
 
@@ -149,7 +149,7 @@ def documents_return_to_their_data_stream_once(site):
     site.add_stream([{f"{n}-{i}": {"@timestamp": at} for i, at in enumerate(times)}
                      for n, times in enumerate([(OLD, OLD), (OLD, NEW), (OLD,)])])
     before = {key[1]: source for key, source in site.documents().items()}
-    site.purge("--older-than", "90d", "--field", "@timestamp", "--drop-indices")
+    site.purge("--older-than", "90d", "--column", "@timestamp", "--drop-indices")
     same(site.ids(), {"1-1"})
     same(len(site.call("GET", f"/{site.name}")), 2, "the write index stays")
     site.roll_back(fault="restore.after=kill", code=KILLED)
@@ -199,7 +199,7 @@ def an_index_that_an_alias_writes_to_is_only_emptied(site):
     site.create({"1": {"at": OLD}}, f"{site.name}-1", aliases={f"only.{site.name}": {}})
     site.call("PUT", f"/{site.name}-empty")
     time.sleep(1.1)  # an age has whole seconds
-    site.purge("--older-than", "0", "--field", "at", "--drop-indices", "--allow-all", index=f"{site.name}-*")
+    site.purge("--older-than", "0", "--column", "at", "--drop-indices", "--allow-all", index=f"{site.name}-*")
     same((list(site.call("GET", f"/{site.name}-*")), site.ids(f"only.{site.name}")), ([f"{site.name}-1"], set()))
 
 

@@ -15,7 +15,7 @@ export async function axeFindings(page, {isContrastOnly} = {}) {
   }, options);
 }
 
-/** Folded text counts too. An option's released name, such as --lanes, does not. */
+/** Folded text counts too. */
 export async function privateWords(page) {
   const text = await page.evaluate(() => {
     const texts = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
@@ -23,6 +23,5 @@ export async function privateWords(page) {
     while (texts.nextNode()) all += ` ${texts.currentNode.data}`;
     return all;
   });
-  const prose = text.replace(/--[\w-]+/g, '');
-  return [...prose.matchAll(PRIVATE_WORDS)].map(({index}) => `private word: ${prose.slice(Math.max(0, index - 30), index + 40)}`);
+  return [...text.matchAll(PRIVATE_WORDS)].map(({index}) => `private word: ${text.slice(Math.max(0, index - 30), index + 40)}`);
 }

@@ -70,16 +70,16 @@ const journeys = {
   async 'every kind has a form'() {
     for (const {name, command} of (await daemon.json('/kinds')).kinds.filter(kind => kind.command)) {
       await visit(`new/${name}`);
-      await see(`New job: ${command.label}`);
+      await see(`New job: ${command.name}`);
       const shown = await page.locator('main [name]').evaluateAll(inputs => inputs.map(input => input.name));
-      assert.deepEqual(command.options.filter(option => option.key && option.listed && !shown.includes(option.name)), []);
+      assert.deepEqual(command.options.filter(option => option.key && !shown.includes(option.name)), []);
     }
   },
 
   async 'wrong options are refused, and irreversible plans need an admin'() {
     const plan = async (options, role) => (await daemon.ask('/plans',
       {kind: 'tenant.drop', keep: true, options: {store, database: 'acme', ...options}}, role)).status;
-    for (const wrong of [{collection: []}, {collection: ['']}, {colection: 'x'}, {rate: 'fast'}, {drift: '1x'},
+    for (const wrong of [{table: []}, {table: ['']}, {collection: 'x'}, {rate: 'fast'}, {'max-overrun': '1x'},
       {'dry-run': true}, {irreversible: 'no'}, {database: undefined}]) {
       assert.equal(await plan(wrong), 400, JSON.stringify(wrong));
     }
@@ -323,8 +323,8 @@ const journeys = {
   async 'an open page does not hold up the end, and a run without a daemon notifies too'() {
     assert.equal(await daemon.stop('SIGTERM'), 0);
     fs.writeFileSync(`${top}/data/drover.json`, JSON.stringify({notify: {command: `tee -a ${top}/hook`}}));
-    run(`${build}/drover`, 'tenant', 'drop', '--data', `${top}/data`, '--store', store, '--database', 'umbrella',
-      '--collection', 'settings', '--yes', '--quiet');
+    run(`${build}/drover`, 'tenant', 'drop', '--data', `${top}/data`, '--url', store, '--database', 'umbrella',
+      '--table', 'settings', '--yes', '--quiet');
     const payloads = JSON.parse(`[${fs.readFileSync(`${top}/hook`, 'utf8').replaceAll('}{', '},{')}]`);
     const told = payloads.filter(({operation}) => operation.target === 'umbrella');
     assert.deepEqual(told.map(({event, operation}) => [event, operation.status]), [['ended', 'done']]);

@@ -241,7 +241,7 @@ def masks_children_rankings_and_holds_are_asked_about_too(site):
         site.add((1, 0, "'x'", 0), (1, 1, "'x'", 0))  # the second would displace the first as the newest
         if not more:
             site.drover("legal-hold", "add", "h", "--url", site.url, "--table", "t", "--where", "b = 1",
-                        "--reason", "case 17")
+                        "--note", "case 17")
         assert site.run() == "widened", more
 
 

@@ -149,7 +149,7 @@ def command_of(place, field="closed"):
     words = [place.command, "purge"]
     for key, value in place.keys.items():
         option = "--" + {"store": "url", "prefixes": "prefix"}.get(key, key)
-        words += (["--older-than", "30d", "--field", field] if key == "older_than"
+        words += (["--older-than", "30d", "--column", field] if key == "older_than"
                   else [option, value[0] if isinstance(value, list) else value])
     return words
 
@@ -190,7 +190,7 @@ def only_a_run_that_stands_vouches_for_a_job(db, data):
 
 
 def an_earlier_run_does_not_excuse_every_whole_table(db, data):
-    by_age = "--older-than", "30d", "--field", "at"
+    by_age = "--older-than", "30d", "--column", "at"
     for n, (rows, code, *selection) in enumerate((
             (20, REFUSED, "--where", "id NOT IN (SELECT id FROM wanted)"), (20, REFUSED, *by_age, "--irreversible"),
             (20, REFUSED, "--where", "id > 0 -- that aren't wanted\nAND id NOT IN (SELECT id FROM wanted)"),

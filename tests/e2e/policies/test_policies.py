@@ -338,7 +338,7 @@ def a_wider_edit_waits_and_its_approval_covers_nothing_else(site):
     assert site.run(code=REFUSED)["status"] == "waiting" and site.firing() == {"waiting_policies"}
     shown = site.listed()["approval"]
     assert (shown["cause"], shown["planned"], shown["proposed"]["where"]) == ("widened", 10, "id <= 20")
-    site.policy("pause", "p", "--reason", "ä" * 600)
+    site.policy("pause", "p", "--note", "ä" * 600)
     site.policy("resume", "p")
     site.policy("approve", "p", code=REFUSED)  # not confirmed
     site.write(p={"where": "id <= 30"})

@@ -82,12 +82,12 @@ def a_time_in_the_payload_gives_the_age(s):
     before = s.create(points=[{**point, "payload": {"tenant": "acme" if n < 5 else "other", "m": times[n % 5]}}
                               for n, point in enumerate(make_points(10))])
     for field in "m.ms", "tennant":
-        s.purge("--older-than", "30d", "--field", field, code=REFUSED)
-    for n, words in enumerate((("m.s",), ("m.text",), ("m.ms", "--field-type", "milliseconds")), 1):
-        s.purge("--older-than", "30d", "--field", *words)
+        s.purge("--older-than", "30d", "--column", field, code=REFUSED)
+    for n, words in enumerate((("m.s",), ("m.text",), ("m.ms", "--column-type", "milliseconds")), 1):
+        s.purge("--older-than", "30d", "--column", *words)
         assert [before[key]["payload"] for key in before.keys() - s.points()] == [{"tenant": "acme", "m": times[0]}]
         s.drover("rollback", str(n), "--yes")
-    s.drover("qdrant", "purge", "--url", s.server.url, "--collection", s.name, "--older-than", "0", "--field", "m.s",
+    s.drover("qdrant", "purge", "--url", s.server.url, "--collection", s.name, "--older-than", "0", "--column", "m.s",
              "--yes")
     assert len(s.points()) == 6
 
@@ -112,7 +112,7 @@ def an_index_shows_the_oldest_point(s):
     for field, schema, oldest in ("at", "datetime", "2020-01-02T00:00:00"), ("s", "integer", "2020-09-13T12:26:40"):
         s.server.call("PUT", f"/collections/{s.name}/index?wait=true", {"field_name": field, "field_schema": schema})
         plan = s.json("qdrant", "purge", "--url", s.server.url, "--collection", s.name, "--older-than", "1y",
-                      "--field", field, "--dry-run")
+                      "--column", field, "--dry-run")
         assert (plan["estimated"], plan["oldest_overdue"]) == (1, oldest + ".000Z"), plan
 
 
@@ -137,7 +137,7 @@ def rounding_by_the_server_is_not_a_conflict(s):
                                 "payload": {"tenant": "acme", "huge": 2**64 - 1,
                                             "x": [dice.random() * 10**e for e in range(-9, 9)]}}
                                for n in range(60)])
-    s.purge("--whole-collection")
+    s.purge("--allow-all")
     assert s.points() == {}
     s.roll_back()
     s.roll_back()
@@ -369,7 +369,7 @@ def an_age_needs_only_its_own_index_and_spares_today_s_date(s):
     for field, schema in ("at", "datetime"), ("s", "integer"):
         s.index(field, schema)
         s.drover("qdrant", "purge", "--url", s.server.url, "--collection", s.name, "--older-than", "0",
-                 "--field", field, "--yes")
+                 "--column", field, "--yes")
     assert set(s.points()) == {(None, 2), (None, 4)}
 
 
@@ -426,7 +426,7 @@ def a_rollback_follows_a_tenant_to_its_key_and_repeats_no_id(s):
     s.create(keys=["default", "old"], points=[])
     s.put([point(n, tenant, friend="acme", supplier="empty" * (n == 2))
            for n, tenant in enumerate(("acme", "acme", "x", "x", "empty", "old", 7))], key="default")
-    s.purge("--whole-collection", chosen={"must": [{"has_id": [*range(7)]}]})
+    s.purge("--allow-all", chosen={"must": [{"has_id": [*range(7)]}]})
     for key in "acme", "empty", 7:
         s.server.call("PUT", f"/collections/{s.name}/shards", {"shard_key": key})
     if s.server.cluster:
@@ -449,7 +449,7 @@ def a_rollback_gives_no_point_to_another_tenant(s):
     s.create(keys=["default", "alice", "early"], points=[])
     s.put([point(0, "alice", "carol")], key="alice")
     s.put([point(1, "bob", "carol"), point(2, "carol", "carol"), point(3, "early", "x")], key="default")
-    s.purge("--whole-collection", chosen={"must": [{"has_id": [*range(4)]}]})
+    s.purge("--allow-all", chosen={"must": [{"has_id": [*range(4)]}]})
     s.server.call("PUT", f"/collections/{s.name}/shards", {"shard_key": "carol"})
     if s.server.cluster:
         s.server.cluster.wait_for_shards(s.name)
@@ -481,7 +481,7 @@ def a_rollback_knows_the_field_of_a_later_reshard(s):
            for n, (tenant, author) in enumerate((("acme", "bob"), ("bob", "acme"), ("acme", "acme")))], key="default")
     s.purge(chosen={"must": [{"has_id": [0, 1]}]})
     s.drover("qdrant", "reshard", "--url", s.server.url, "--collection", s.name, "--shard-key-field", "tenant",
-             "--dedicated", "acme", "--writes-stopped", "--hold", "0s", "--yes")
+             "--dedicated", "acme", "--writes-stopped", "--grace-period", "0s", "--yes")
     s.roll_back()
     assert set(s.points()) == {("acme", 0), ("default", 1), ("acme", 2)}
 

@@ -29,7 +29,7 @@ from qdrant_standin import LOSE_REPLY
 from harness import BLOCKED, DROVER, INPUT, KILLED, NOT_FOUND, REFUSED, run_drover, running
 
 BY_TENANT = ("--shard-key-field", "tenant")
-AT_ONCE = ("--writes-stopped", "--hold", "0s")
+AT_ONCE = ("--writes-stopped", "--grace-period", "0s")
 
 
 def point(id, tenant="acme", version=0):
@@ -203,10 +203,10 @@ def only_dedicated_tenants_get_a_key(s):
 @case
 def a_shard_number_alone_keeps_the_method_and_the_name(s):
     before = s.create()
-    s.reshard("--shard-number", "3", *AT_ONCE, name=s.name)
+    s.reshard("--shards", "3", *AT_ONCE, name=s.name)
     assert (s.collections(), s.target(s.name)) == ({s.name + "_2"}, s.name + "_2")
     assert (s.points(), s.shard_count(s.name)) == (before, 3)
-    assert s.json(*s.words("--shard-number", "3", name=s.name))["operation"] is None
+    assert s.json(*s.words("--shards", "3", name=s.name))["operation"] is None
 
 
 @case
@@ -214,7 +214,7 @@ def existing_keys_are_kept_and_a_repeated_id_blocks(s):
     s.prepare(points=[], keys=("eu", 5, "empty"))
     s.put([point(1), point(2)], key="eu")
     s.put([point(2, "other"), point(3)], key=5)
-    s.reshard("--shard-number", "2", *AT_ONCE, code=BLOCKED)
+    s.reshard("--shards", "2", *AT_ONCE, code=BLOCKED)
     assert s.target() == s.name and "point 2 " in s.failure()
     s.delete([2], key="eu")
     before = s.points()
@@ -232,7 +232,7 @@ def changes_during_the_copy_and_the_pause_arrive(s):
         s.put([{**point(n, tenant), "vector": {"a": [1, 2, 3, 4]}}
                for n, tenant in ((first + 1, "moved"), (first + 2, "other"), (first + 100, "new"))])
     s.once("PUT", "/points", lambda _: write(0))
-    s.reshard(*BY_TENANT, "--alias", s.live, "--into", s.new, "--hold", "0s", name=s.name, code=PAUSED)
+    s.reshard(*BY_TENANT, "--alias", s.live, "--into", s.new, "--grace-period", "0s", name=s.name, code=PAUSED)
     assert (s.target(), s.json("status", "1")["cause"]) == (s.name, "confirmation")
     assert contents(s.points(s.new)) == contents(s.points())
     write(41)
@@ -360,7 +360,7 @@ def a_rollback_keeps_the_new_collection_if_it_would_lose_points(s):
 @case
 def a_rollback_obeys_legal_holds_and_keeps_a_tenant_together(s):
     def hold(name, collection):
-        s.drover("legal-hold", "add", name, "--url", s.server.url, "--collection", collection, "--reason", "case 17")
+        s.drover("legal-hold", "add", name, "--url", s.server.url, "--table", collection, "--note", "case 17")
     s.prepare(keys=["eu", "us"], points=[])
     s.put([point(1), point(2), point(4)], key="eu")
     s.put([point(3, "other")], key="us")
@@ -385,7 +385,7 @@ def the_rollback_of_a_purge_says_that_the_collection_is_being_replaced(s):
     s.prepare()
     s.drover("qdrant", "purge", "--url", s.server.url, "--collection", s.name, "--filter",
              json.dumps({"must": [{"has_id": [2]}]}), "--yes")
-    s.reshard("--shard-number", "1", code=PAUSED)
+    s.reshard("--shards", "1", code=PAUSED)
     assert f"--rename-table {s.name}={s.new}" in s.roll_back("--dry-run").stdout
 
 
@@ -395,7 +395,7 @@ def the_retired_collection_is_refused_until_the_rollback(s):
         return ("qdrant", "purge", "--url", url, "--collection", name, "--filter",
                 json.dumps({"must": [{"has_id": [id]}]}), "--yes", *more)
     s.prepare(points=[point(id) for id in range(1, 7)])
-    s.reshard("--shard-number", "1", code=PAUSED)
+    s.reshard("--shards", "1", code=PAUSED)
     s.drover(*purge(1))
     s.drover(*purge(2), code=KILLED, DROVER_FAULT="erase.before=kill")
     s.resume(code=KILLED, DROVER_FAULT="reshard.moved=kill")
@@ -403,7 +403,7 @@ def the_retired_collection_is_refused_until_the_rollback(s):
     pathlib.Path(s.data, "policies.yaml").write_text(json.dumps({"policies": {"old": policy}}))
     for words in (purge(3), purge(3, "--dry-run"), purge(3, url=s.server.url.replace("127.0.0.1", "localhost")),
                   ("policy", "run", "old", "--yes"), ("rollback", "2", "--yes"), ("rollback", "2", "--dry-run"),
-                  ("restore", "2", "--key", "1", "--yes"), s.words("--shard-number", "3", *AT_ONCE, name=s.name)):
+                  ("restore", "2", "--key", "1", "--yes"), s.words("--shards", "3", *AT_ONCE, name=s.name)):
         assert s.live in s.drover(*words, code=REFUSED).stderr, words
     assert s.live in s.drover("run", "3", "--yes", code=BLOCKED).stderr
     s.drover("rollback", "2", "--yes", "--rename-table", f"{s.name}={s.live}")
@@ -412,7 +412,7 @@ def the_retired_collection_is_refused_until_the_rollback(s):
     s.roll_back()
     s.drover(*purge(3))
     assert sorted(contents(s.points())) == [1, 2, 5, 6]
-    s.reshard("--shard-number", "1", *AT_ONCE)
+    s.reshard("--shards", "1", *AT_ONCE)
     assert s.live in s.drover(*purge(5), code=NOT_FOUND).stderr
 
 
@@ -543,7 +543,7 @@ def mistakes_are_refused_before_anything_is_created(s):
     for code, words in ((REFUSED, BY_TENANT), (REFUSED, ("--shard-key-field", "tennant")),
                         (INPUT, ("--into", s.name)), (INPUT, ("--into", s.live)), (INPUT, ("--alias", s.name)),
                         (INPUT, ("--into", "a/b")), (INPUT, ("--into", "..")), (INPUT, ("--dedicated", "t1")),
-                        (INPUT, ("--shard-number", "0")), (INPUT, ("--shard-key-field", "a[].b"))):
+                        (INPUT, ("--shards", "0")), (INPUT, ("--shard-key-field", "a[].b"))):
         s.reshard(*words, code=code)
     s.reshard(code=NO_ACCESS, QDRANT_API_KEY="wrong")
     s.reshard(*BY_TENANT, "--dedicated", "t1", "--dry-run")
@@ -559,7 +559,7 @@ def keys_keep_their_replicas_and_peers_in_both_directions(s):
             s.put([point(n)], key=key)
         before = s.points()
         s.put([point(9)], key="gone")
-        s.reshard("--shard-number", "2", code=PAUSED)
+        s.reshard("--shards", "2", code=PAUSED)
         s.change(s.name, "POST", "/shards/delete", {"shard_key": "gone"})
         s.transfer(s.name, "replicate_shard", 7, c, a)
         s.until_held()
@@ -578,7 +578,7 @@ def replicas_beyond_the_factor_are_kept(s):
         s.put([point(1)])
         (holder,), = s.placement(s.name)[None]
         s.transfer(s.name, "replicate_shard", None, holder, min(set(peers) - {holder}))
-        s.reshard("--shard-number", "2", *AT_ONCE, "--into", s.new, name=s.name)
+        s.reshard("--shards", "2", *AT_ONCE, "--into", s.new, name=s.name)
         assert [len(one) for one in s.placement(s.new)[None]] == [2, 2]
 
 
@@ -728,7 +728,7 @@ def settings_indexes_and_search_results_stay_the_same(s):
 @real_case
 def integers_above_63_bits_do_not_block_the_copy(s):
     s.prepare(points=[{**point(n), "payload": {"hash": 2**64 - 1 - n}} for n in range(40)])
-    s.reshard("--shard-number", "3", *AT_ONCE)
+    s.reshard("--shards", "3", *AT_ONCE)
     assert [float(payload["hash"]) for payload, _ in contents(s.points(s.new)).values()] == [2.0**64] * 40
 
 
@@ -753,7 +753,7 @@ def a_single_server_with_tls_can_change_only_its_shard_number(s):
         alone.call("PUT", "/collections/c/points?wait=true", {"points": make_points(9)})
         url = f"{alone.url}?ca_file={alone.ca_file}"
         s.reshard(*AT_ONCE, url=url, name="c", code=REFUSED)
-        s.reshard("--shard-number", "2", *AT_ONCE, url=url, name="c")
+        s.reshard("--shards", "2", *AT_ONCE, url=url, name="c")
         assert alone.call("POST", "/collections/c/points/count", {})["count"] == 9
         assert alone.call("GET", "/collections/c/cluster")["shard_count"] == 2
 
@@ -764,7 +764,7 @@ def printed_lines_work_as_printed(s):
         return s.server.call("GET", "/aliases"), contents(s.points(s.live))
 
     s.prepare()
-    words, variables = s.words("--shard-number", "3", *AT_ONCE), {"QDRANT_API_KEY": KEY}
+    words, variables = s.words("--shards", "3", *AT_ONCE), {"QDRANT_API_KEY": KEY}
     follow_printed_undo(s.data, words, read, variables=variables)
     follow_printed_lines("qdrant.reshard", s.data, words, read, can_undo=False, variables=variables)
 

@@ -91,22 +91,22 @@ def a_time_in_a_field_or_a_value_gives_the_age(site):
     server = site.server()
     old = [*forms_of_time(30.02), "2020-02-29"]
     kept = [*forms_of_time(29.98), 0, -1, 7, "", "never", 253402300799, "1970-01-01", "2020-01-01 and more"]
-    for field in ("--field", "seen at"), ():
+    for field in ("--column", "seen at"), ():
         server("FLUSHALL")
         server.many(("HSET", f"s:{i}", "seen at", value) if field else ("SET", f"s:{i}", value)
                     for i, value in enumerate(old + kept))
         server.many([("HSET", "s:other", "x", old[0]), ("RPUSH", "s:list", old[0]), ("SET", "t:0", old[0])])
         before = server.contents()
-        words = "--match", "s:*", "--older-than", "30d", "--field-timezone", "+02:00", *field
+        words = "--match", "s:*", "--older-than", "30d", "--column-timezone", "+02:00", *field
         assert dry_run(site, server.url, *words)["oldest_overdue"] == "2020-02-28T22:00:00.000Z"
         assert purge(site, server.url, *words) == len(old)
         assert set(before) - names(server) == {b"s:%d" % i for i in range(len(old))}
         assert site.rollback() == (len(old), 0, 0) and server.contents() == before
-        assert purge(site, server.url, *words, "--field-type", "milliseconds", "--irreversible") == 1
+        assert purge(site, server.url, *words, "--column-type", "milliseconds", "--irreversible") == 1
     server("FLUSHALL")
     server("HSET", "s:hash", "finished", old[0])
-    purge(site, server.url, *words, "--field", "finsihed", code=REFUSED)
-    assert [each["code"] for each in dry_run(site, server.url, *words, "--field", "typo")["warnings"]] == ["not_found"]
+    purge(site, server.url, *words, "--column", "finsihed", code=REFUSED)
+    assert [each["code"] for each in dry_run(site, server.url, *words, "--column", "typo")["warnings"]] == ["not_found"]
     purge(site, server.url, *words, "--idle", "1d", code=INPUT)
 
 
@@ -114,8 +114,8 @@ def a_time_in_a_field_or_a_value_gives_the_age(site):
 def a_key_that_is_used_again_before_its_deletion_stays(site):
     server, young = site.server(), forms_of_time(29.98)
     server.many(("HSET", f"s:{i}", "at", 1600000000) for i in range(len(young) + 1))
-    run = site.start("redis", "purge", "--url", server.url, "--match", "s:*", "--older-than", "30d", "--field", "at",
-                     "--field-timezone", "+02:00", "--irreversible", "--yes", DROVER_FAULT="erase.read=stop")
+    run = site.start("redis", "purge", "--url", server.url, "--match", "s:*", "--older-than", "30d", "--column", "at",
+                     "--column-timezone", "+02:00", "--irreversible", "--yes", DROVER_FAULT="erase.read=stop")
     wait_until(lambda: Path(f"/proc/{run.pid}/stat").read_text().rpartition(") ")[2][0] == "T")
     server.many(("HSET", f"s:{i}", "at", value) for i, value in enumerate(young))
     run.send_signal(signal.SIGCONT)

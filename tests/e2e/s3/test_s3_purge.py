@@ -81,7 +81,7 @@ def objects_come_back_with_all_they_had(s):
     for name in ("users/42/photo", "users/4.txt", "avatar", "avatar2"):
         s.put(name, content_type="text/plain")
     before = s.objects()
-    chosen = ("--object", s.top + "avatar", "--object", s.top + "users", "--object", s.top + "users/4/a0")
+    chosen = ("--key", s.top + "avatar", "--key", s.top + "users", "--key", s.top + "users/4/a0")
     assert "a b+c%20d.txt" in s.purge("--dry-run", "--sample", "20", *chosen, prefix="users/4").stdout
     s.purge(*chosen, prefix="users/4")
     assert (set(s.objects()), s.erased()) == ({"users/42/photo", "users/4.txt", "avatar2"}, 12)
@@ -107,11 +107,11 @@ def a_changed_object_is_archived_anew_and_a_rollback_never_overwrites(s):
     before["c"] = s.objects()["c"]
     s.roll_back()
     assert s.objects() == before
-    s.purge("--object", s.top + "a", prefix=None)
+    s.purge("--key", s.top + "a", prefix=None)
     send("DELETE", f"/{s.bucket}/{s.top}b")
     s.roll_back()
     assert set(s.objects()) == {"b", "c"}, "a repeat leaves a later purge alone"
-    s.purge("--object", s.top + "b", "--irreversible", prefix=None)
+    s.purge("--key", s.top + "b", "--irreversible", prefix=None)
     s.roll_back()
     assert set(s.objects()) == {"c"}
 
@@ -164,7 +164,7 @@ def the_marker_of_a_folder_goes_with_its_objects(s):
 @case
 def a_leading_slash_does_not_select_the_name_without_it(s):
     s.put("4/photo")
-    for option, name in ("--prefix", "4"), ("--object", "4/photo"):
+    for option, name in ("--prefix", "4"), ("--key", "4/photo"):
         s.purge(option, f"/{s.top}{name}", prefix=None, code=INPUT)
     assert set(s.objects()) == {"4/photo"}
 
@@ -191,7 +191,7 @@ def a_hold_that_comes_in_mid_run_keeps_its_objects(s):
         s.put(name)
     s.purge(code=KILLED, DROVER_FAULT="erase.before=kill")
     hold = s.json("legal-hold", "add", "case", "--url", "s3://files", "--prefix", s.top + "4", "--key", s.top + "c",
-                  "--reason", "a test")
+                  "--note", "a test")
     s.drover("work")
     assert (set(s.objects()), hold["items"]) == ({"4/a", "4/b", "c"}, 3)
     assert json.loads(s.purge("--dry-run", "--json").stdout)["held"] == 3
@@ -203,7 +203,7 @@ def a_hold_that_comes_in_mid_run_keeps_its_objects(s):
 @case
 def a_hold_is_counted_and_a_lifecycle_rule_on_it_is_warned_of(s):
     def warnings(name, *words):
-        return s.json("legal-hold", "add", name, "--url", "s3://files", "--reason", "a test", *words)["warnings"]
+        return s.json("legal-hold", "add", name, "--url", "s3://files", "--note", "a test", *words)["warnings"]
 
     for name in ("4/a", "4/logs/b", "5/a"):
         s.put(name)
@@ -225,7 +225,7 @@ def a_hold_is_counted_and_a_lifecycle_rule_on_it_is_warned_of(s):
 @case
 def a_mistake_never_widens_the_selection(s):
     s.put("file")
-    for words in (("--prefix", ""), ("--prefix", "/"), ("--object", ""), ("--prefix", s.top + "a/.."),
+    for words in (("--prefix", ""), ("--prefix", "/"), ("--key", ""), ("--prefix", s.top + "a/.."),
                   ("--keys-from", os.devnull), ("--prefix", "s3://files/x")):
         s.purge(*words, prefix=None, code=INPUT)
     s.purge(prefix=None, code=REFUSED)
@@ -275,7 +275,7 @@ def archives_below_any_other_prefix_are_spared(s):
     s.put("file")
     s.variables = {"DROVER_ARCHIVE": f"s3://files/{s.top}earlier"}
     s.purge()
-    s.drover("legal-hold", "add", "case", "--url", "s3://files", "--prefix", "unrelated", "--reason", "test")
+    s.drover("legal-hold", "add", "case", "--url", "s3://files", "--prefix", "unrelated", "--note", "test")
     s.drover("key", "create", "--key-file", s.data + ".key")
     s.put("second")
     s.purge()

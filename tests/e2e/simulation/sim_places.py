@@ -77,12 +77,15 @@ class Carts:
         [id], [person] = item["_id"].values(), item["person_id"].values()  # such as {"$numberInt": "7"}
         return {"id": int(id), "person_id": int(person)}
 
-    def purge_words(self, person):
-        return "mongodb", "purge", *self.hold_words(person)
-
     @staticmethod
-    def hold_words(person):
-        return "--url", "carts", "--database", "shop", "--collection", "carts", "--filter", f"{{person_id: {person}}}"
+    def selection(person):
+        return "--url", "carts", "--database", "shop", "--filter", f"{{person_id: {person}}}"
+
+    def purge_words(self, person):
+        return "mongodb", "purge", *self.selection(person), "--collection", "carts"
+
+    def hold_words(self, person):
+        return *self.selection(person), "--table", "carts"
 
 
 class Visits:

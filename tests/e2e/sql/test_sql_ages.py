@@ -181,7 +181,7 @@ def options_use_the_index_and_survive_a_kill(site):
            quote(site, name))
     site.sql("ANALYZE TABLE t;" if site.dialect == "mariadb" else "ANALYZE t;")
     shutil.rmtree(site.data, ignore_errors=True)
-    site.drover("sql", "purge", "--url", site.url, "--table", "t", "--older-than", "30d", "--field", name, "--where",
+    site.drover("sql", "purge", "--url", site.url, "--table", "t", "--older-than", "30d", "--column", name, "--where",
                 "kind = 0 OR id < 0 -- even", "--batch-max", "10", "--yes", fault=FIRST_BATCH, code=KILLED)
     site.drover("run", "1", "--yes")
     assert ids(site) == [n + 1 for n in range(2000) if n >= 60 or n % 2]

@@ -127,7 +127,7 @@ def the_purges_own_deletions_change_nothing_and_the_plan_warns(db):
 @case(*ALL)
 def a_row_that_was_already_read_stays_in_a_purge_a_move_and_a_mask(db):
     create(db, has_keys=False)
-    jobs = ("purge",), ("purge", "--dest", db.url, "--dest-table", "old"), ("mask", "--mask", "title=null")
+    jobs = ("purge",), ("purge", "--dest", db.url, "--into", "old"), ("mask", "--mask", "title=null")
     for job, where in zip(jobs, IDLE):
         refill(db)
         # A server masks the rows of a slice as it reads them, so there the thread is of a later batch.

@@ -129,20 +129,10 @@ def files_as_frameworks_name_them(db):
 
 
 @case("sqlite")
-def the_option_has_three_names(db):
-    commands = (("sql", "purge", "--table", "t", "--where", "id = 1"), ("tenant", "drop", "--database", "main"),
-                ("purge", "--database", "main", "--collection", "t", "--filter", '{"id": 1}'))
-    for command in commands:
-        for name in "--url", "--store", "--uri":
-            db.drover(*command, name, db.url, "--allow-scan", "--dry-run")
-        db.drover(*command, "--url", db.url, "--store", db.url, "--dry-run", code=USAGE)
+def a_job_may_name_its_store_as_url(db):
     job = {"kind": "sql.purge", "url": db.url, "table": "t", "where": "id = 1"}
     db.drover("run", db.write("job.json", json.dumps(job)), "--yes")
     assert db.count() == 19
-    with Folder(DROVER, db.home).daemon("--no-catalog") as port:
-        for name in "url", "store":
-            form = {"kind": "tenant.drop", "options": {name: db.url, "database": "main"}}
-            assert ask(port, "POST", "/plans", form)[0] == 200
 
 
 @case("postgres")
@@ -365,11 +355,11 @@ def use_every_command(db):
     small = ("--batch-min", "7", "--batch-max", "7", "--allow-scan", "--yes")
     commands = (
         ("child", "sql", "purge", "--table", "child", "--where", "at < '2020-01-20'", "--where-timezone", "Asia/Tokyo"),
-        ("child", "sql", "purge", "--table", "child", "--where", "id < 30", "--dest", db.url, "--dest-table", "moved"),
+        ("child", "sql", "purge", "--table", "child", "--where", "id < 30", "--dest", db.url, "--into", "moved"),
         ("parent", "sql", "purge", "--table", "parent", "--with-children", "--analyze",
          "--where", "id IN (SELECT id FROM parent ORDER BY id LIMIT 29)"),
         ("parts", "sql", "purge", "--table", "parts", "--where", "id < 35", "--drop-partitions"),
-        ("parent", "tenant", "drop", "--tenant-column", "tenant=1"),
+        ("parent", "tenant", "drop", "--tenant", "tenant=1"),
         ("child", "purge", "--database", "public", "--collection", "child", "--filter", '{"size": {"lt": 9}}'))
     for table, *command in commands:
         shutil.rmtree(db.data, ignore_errors=True)

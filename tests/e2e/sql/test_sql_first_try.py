@@ -22,7 +22,7 @@ def names_are_read_as_the_client_prints_them(db):
     schema, name = {"sqlite": ("main", '"User"'), "postgres": ("public", '"User"'),
                     "mariadb": ("`drover`", "`User`")}[db.dialect]
     db.fill(name, "id int PRIMARY KEY, created_at int", "n, n", 10)
-    assert "created_at" in plan(db, name, "--older-than", "1d", "--field", "createdAt", code=INPUT)
+    assert "created_at" in plan(db, name, "--older-than", "1d", "--column", "createdAt", code=INPUT)
     assert "User" in plan(db, "usre", "--where", "id < 3", code=NOT_FOUND)
     db.purge(name, "id = 1")
     db.purge(f"{schema}.{name}", "id = 2")
@@ -34,7 +34,7 @@ def names_are_read_as_the_client_prints_them(db):
 @case("sqlite", "postgres", long=ALL)
 def the_index_of_the_first_plan_serves_later_runs(db):
     db.fill("audit", "id int PRIMARY KEY, kind int, at bigint", "n, 1, 1600000000 + n * 900000")
-    backlog, night = ("--older-than", "90d", "--field", "at"), ("--where", "kind = 1 AND at < 1603000000")
+    backlog, night = ("--older-than", "90d", "--column", "at"), ("--where", "kind = 1 AND at < 1603000000")
     statement = re.search("CREATE INDEX[^;]*;", plan(db, "audit", *backlog))[0]
     assert statement in plan(db, "audit", *night, code=REFUSED)
     db.sql(statement)
@@ -48,7 +48,7 @@ def an_undo_says_why_it_has_written_nothing(db):
     for table in "notes", "users":
         db.drover("sql", "purge", "--url", db.url, "--table", table, "--where", "id = 7", "--yes")
     assert "operation 2" in db.drover("rollback", "1", "--yes", code=BLOCKED)
-    same(["already" in db.drover("archive", "restore", "2", "--key", "7", "--yes") for _ in range(2)], [False, True])
+    same(["already" in db.drover("restore", "2", "--key", "7", "--yes") for _ in range(2)], [False, True])
     db.drover("rollback", "1", "--yes")
     same(len(db.rows("notes")), 9)
 

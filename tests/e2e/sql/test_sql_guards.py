@@ -31,11 +31,12 @@ class Asker(Site):
     def ask(self, command, table, *options, url=None, last=5, **expected):
         """Selects the rows with an id up to `last`, or all for `tenant drop`."""
         shutil.rmtree(self.data, ignore_errors=True)
-        place = ("--store", url or self.url, "--database", self.schema, "--collection", table)
-        words = {FILTER: ("purge", *place, "--filter", json.dumps({"id": {"le": last}}), "--allow-scan", "--yes"),
+        place = ("--url", url or self.url, "--database", self.schema)
+        words = {FILTER: ("purge", *place, "--collection", table, "--filter", json.dumps({"id": {"le": last}}),
+                          "--allow-scan", "--yes"),
                  PLAIN: self.job(table, f"id <= {last}", url),
                  FAMILY: (*self.job(table, f"id <= {last}", url), "--with-children"),
-                 TENANT: ("tenant", "drop", *place, "--yes")}[command]
+                 TENANT: ("tenant", "drop", *place, "--table", table, "--yes")}[command]
         return self.drover(*words, *options, **expected)
 
     def refuses(self, commands, table, names, *options, url=None, denied=()):
@@ -251,7 +252,7 @@ def rows_of_tables_that_inherit_are_never_passed_over(db):
     db.sql("DELETE FROM earliest WHERE id = 1;")
     db.accepts((FILTER, PLAIN), "log")
     whole = db.rows("log", columns="tableoid, id")
-    db.ask(TENANT, "log", *(word for name in ("early", "earliest", "late") for word in ("--collection", name)))
+    db.ask(TENANT, "log", *(word for name in ("early", "earliest", "late") for word in ("--table", name)))
     assert db.rows("log") == []
     db.drover("rollback", "1", "--yes")
     assert db.rows("log", columns="tableoid, id") == whole
@@ -323,7 +324,7 @@ def without_a_count_one_row_that_stays_is_enough(db):
         for where in "id > 1", "id <> 450", "v > 0":
             said = db.purge("big", where, "--dry-run", "--json", url=url)
             assert not json.JSONDecoder().raw_decode(said)[0]["estimate_known"]
-        db.purge("big", "id > 0", "--dry-run", "--whole-table", url=url)
+        db.purge("big", "id > 0", "--dry-run", "--allow-all", url=url)
         db.drover("sql", "mask", "--url", url, "--table", "big", "--where", "id > 0", "--mask", "at=null", "--yes",
                   code=REFUSED)
         keys = pathlib.Path(db.data + ".keys")
@@ -334,7 +335,7 @@ def without_a_count_one_row_that_stays_is_enough(db):
         db.drover(*whole)
         assert "--max-items" in db.drover(*whole, "--max-items", "5000", code=REFUSED)
         # All of a small table may fall due. Its statistics are no proof that it is small.
-        aged = "--older-than", "1d", "--field", "at", "--dry-run"
+        aged = "--older-than", "1d", "--column", "at", "--dry-run"
         db.purge("big", "at < now()", *aged, url=url)
         db.sql("INSERT INTO big SELECT id + 900, v, at FROM big WHERE id <= 101;")
         db.purge("big", "at < now()", *aged, url=url, code=REFUSED)
@@ -380,11 +381,11 @@ def a_tenant_purges_its_own_rows_with_a_warning(db):
     db.sql("GRANT ALL ON line TO acme; DELETE FROM line;")
     whole = db.rows("doc")
     purge = db.job("doc", "id <= 5", url)
-    for words, left in ((purge, 198), ((*purge, "--dest", url, "--dest-table", "old"), 198),
+    for words, left in ((purge, 198), ((*purge, "--dest", url, "--into", "old"), 198),
                         ((*purge, "--with-children"), 198),
                         (("sql", "mask", *purge[2:], "--mask", "body=null"), 198),
-                        (("tenant", "drop", "--url", url, "--tenant-column", "owner=acme", "--yes"), 100),
-                        (("tenant", "drop", "--url", url, "--database", "public", "--collection", "doc", "--yes"),
+                        (("tenant", "drop", "--url", url, "--tenant", "owner=acme", "--yes"), 100),
+                        (("tenant", "drop", "--url", url, "--database", "public", "--table", "doc", "--yes"),
                          100)):
         shutil.rmtree(db.data, ignore_errors=True)
         assert "row security" in db.drover(*words), words  # wording: the warning has no code
@@ -404,18 +405,18 @@ def a_tenant_purges_its_own_rows_with_a_warning(db):
 @case("postgres")
 def a_login_that_sees_no_row_is_refused(db):
     url = tenants(db, "blind")
-    by_column = "tenant", "drop", "--url", url, "--tenant-column", "owner=blind", "--yes"
+    by_column = "tenant", "drop", "--url", url, "--tenant", "owner=blind", "--yes"
     for policy in "", "CREATE POLICY own ON doc USING (owner = current_setting('app.tenant', true));":
         db.sql(policy)
         db.refuses(COMMANDS, "doc", ("--allow-row-security",), url=url)
-        db.ask(PLAIN, "doc", "--whole-table", url=url, code=REFUSED)
+        db.ask(PLAIN, "doc", "--allow-all", url=url, code=REFUSED)
         db.drover(*by_column, code=REFUSED)
     for command in COMMANDS:
         db.ask(command, "doc", "--allow-row-security", url=url)
     assert len(db.rows("doc")) == 200
     db.sql("ALTER POLICY own ON doc USING (owner = current_user);")
     for _ in "tonight", "tomorrow":  # a job that takes all of the login's rows can be repeated
-        db.purge("doc", "id > 0", "--whole-table", url=url)
+        db.purge("doc", "id > 0", "--allow-all", url=url)
         db.drover(*by_column)
     db.ask(PLAIN, "doc", url=url, code=REFUSED)
     assert len(db.rows("doc")) == 100
@@ -439,7 +440,7 @@ def a_function_in_a_policy_may_read_a_setting(db):
     url = tenants(db, "unset", "USING (owner = tenant())")
     assert "--allow-row-security" in db.ask(TENANT, "doc", url=url, code=REFUSED)
     db.sql("ALTER TABLE doc ADD at timestamp DEFAULT '2001-01-01';")
-    db.purge("doc", "id > 0", "--older-than", "1y", "--field", "at", url=url, code=REFUSED)
+    db.purge("doc", "id > 0", "--older-than", "1y", "--column", "at", url=url, code=REFUSED)
     os.makedirs(db.data, exist_ok=True)
     pathlib.Path(db.data, "policies.yaml").write_text(json.dumps({"policies": {"old": {
         "store": url, "table": "doc", "older_than": {"column": "at", "age": "1y"}, "allow_scan": True,
@@ -468,17 +469,17 @@ def a_login_that_loses_sight_of_planned_rows_is_blocked(db):
             assert len(db.rows("doc")) == (100 if command == TENANT else 198)
             db.drover("rollback", "1", "--yes")
     shutil.rmtree(db.data)
-    db.drover("tenant", "drop", "--url", url, "--tenant-column", "owner=fading", "--yes",
+    db.drover("tenant", "drop", "--url", url, "--tenant", "owner=fading", "--yes",
               fault="family.collected=kill", code=KILLED)
     db.sql("ALTER POLICY p0 ON doc USING (false);")
     db.drover("run", "1", "--yes", code=BLOCKED)
     db.admin("ALTER ROLE fading SET app.tenant = 'fading';")
     db.sql("ALTER POLICY p0 ON doc USING (owner = current_setting('app.tenant', true));")
-    db.purge("doc", "id > 0", "--whole-table", url=url, fault="erase.before=kill", code=KILLED)
+    db.purge("doc", "id > 0", "--allow-all", url=url, fault="erase.before=kill", code=KILLED)
     db.admin("ALTER ROLE fading RESET app.tenant;")
     db.drover("run", "1", "--yes", code=BLOCKED)
     db.admin("ALTER ROLE fading SET app.tenant = 'fading';")
-    db.purge("doc", "id > 0", "--whole-table", url=url)
+    db.purge("doc", "id > 0", "--allow-all", url=url)
     assert len(db.rows("doc")) == 100
 
 
@@ -513,7 +514,7 @@ def the_plan_warns_of_rows_that_the_login_could_not_insert(db):
     url = tenants(db, "picky", "USING (owner = current_user) WITH CHECK (owner = current_user AND id <> 190)")
     for command in SELECTIVE:
         for last in 188, 190:
-            said = db.ask(command, "doc", "--dry-run", "--allow-misfits", url=url, last=last)
+            said = db.ask(command, "doc", "--dry-run", "--allow-rejected", url=url, last=last)
             assert ("(WITH CHECK)" in said) == (last == 190), said  # wording: the warning has no code
 
 

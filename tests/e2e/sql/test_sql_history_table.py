@@ -59,7 +59,7 @@ class Move:
         return self.db.rows(self.history, "archived_at > '2002-01-01'" if self.old else "1 = 1", "id, v")
 
     def run(self, *options, dest=None, **expected):
-        return self.db.purge(self.table, "id <= 40", "--allow-no-key", "--dest", dest or self.db.url, "--dest-table",
+        return self.db.purge(self.table, "id <= 40", "--allow-no-key", "--dest", dest or self.db.url, "--into",
                              self.history, *options, batch=10, **expected)
 
     def check_moved(self):
@@ -212,7 +212,7 @@ def rows_that_the_history_table_does_not_take_stay(db):
 def a_row_that_would_be_altered_stays(db):
     m = Move(db, history="id int, v varchar(3)")
     db.sql(f"UPDATE {m.table} SET v = 'longer' WHERE id = 5; UPDATE {m.table} SET v = 'a     ' WHERE id = 25;")
-    warning = db.plan(m.table, "id <= 40", "--dest", db.url, "--dest-table", m.history)["warning"]
+    warning = db.plan(m.table, "id <= 40", "--dest", db.url, "--into", m.history)["warning"]
     assert "(3)" in warning and "index" in warning
     m.run(code=BLOCKED)
     assert db.rows(m.table, "id <= 40", "id") == ["25", "5"] and len(m.moved()) == 38
@@ -243,7 +243,7 @@ def kills_while_the_application_writes_leave_the_deleted_versions(db):
     writer = threading.Thread(target=write, args=(random.Random(2),))
     writer.start()
     try:
-        db.purge(table, "id <= 800", "--dest", db.url, "--dest-table", f"{table}_old", batch=20,
+        db.purge(table, "id <= 800", "--dest", db.url, "--into", f"{table}_old", batch=20,
                  fault="dest.put.committed=kill", code=KILLED)
         for _ in range(12):
             point = dice.choice(("dest.put.written", "dest.put.committed", "store.sql.erase.committed", "erase.after"))
@@ -282,7 +282,7 @@ def a_silent_destination_holds_no_lock_of_the_source(db):
         m = Move(db)
         rule = Rule("hang", COMMIT, nth=3)
         proxy.set(rule)
-        job = (*db.job(m.table, "id <= 40"), "--dest", url + "&read_timeout=600", "--dest-table", m.history,
+        job = (*db.job(m.table, "id <= 40"), "--dest", url + "&read_timeout=600", "--into", m.history,
                "--batch-max", "10")
         with running(DROVER, "--data", db.data, *job) as process:
             until(lambda: rule.done)
@@ -385,11 +385,11 @@ def the_plan_refuses_what_would_fail(db):
     db.purge(m.table, "id <= 40", "--dest", other, code=REFUSED)
     db.sql(f"CREATE VIEW {m.table}_view AS SELECT * FROM {m.table};")
     for name in (f"{m.table}_view", "drover_moves", "nowhere.t"):
-        db.purge(m.table, "id <= 40", "--dest", db.url, "--dest-table", name, code=REFUSED)
+        db.purge(m.table, "id <= 40", "--dest", db.url, "--into", name, code=REFUSED)
     m.run("--irreversible", code=REFUSED)
     m.run("--with-children", code=INPUT)
     m.run(dest="history.db", code=INPUT)
-    db.purge(m.table, "id <= 40", "--dest-table", m.history, code=INPUT)
+    db.purge(m.table, "id <= 40", "--into", m.history, code=INPUT)
     assert not has_table(db, m.history) and m.rows() == m.whole
     assert "column v" in Move(db, history="id int").run(code=REFUSED)
     assert "reason" in Move(db, history="id int, v varchar(20), reason int NOT NULL").run(code=REFUSED)
@@ -412,9 +412,9 @@ def partitions_schemas_and_own_types_of_postgres(db):
         CREATE TABLE tree (id int PRIMARY KEY, m mood, twice int GENERATED ALWAYS AS (id * 2) STORED)
             PARTITION BY RANGE (id);
         CREATE TABLE leaf PARTITION OF tree DEFAULT; INSERT INTO tree VALUES (1, 'sad'), (2, 'ok'), (3, NULL);""")
-    db.purge("leaf", "id < 3", "--dest", db.url, "--dest-table", "tree", code=REFUSED)
-    db.purge("tree", "id < 3", "--dest", db.url, "--dest-table", "leaf", code=REFUSED)
-    db.purge("tree", "id < 3", "--dest", db.url, "--dest-table", 'past.Odd "name')
+    db.purge("leaf", "id < 3", "--dest", db.url, "--into", "tree", code=REFUSED)
+    db.purge("tree", "id < 3", "--dest", db.url, "--into", "leaf", code=REFUSED)
+    db.purge("tree", "id < 3", "--dest", db.url, "--into", 'past.Odd "name')
     assert db.rows('past."Odd ""name"', columns="id, pg_typeof(m), twice") == ["1\tmood\t2", "2\tmood\t4"]
 
 
@@ -452,7 +452,7 @@ def move_every_type(source, dest):
         source.sql(f"CREATE TABLE {table} (id int, k varchar(9), {columns}{key});"
                    f"INSERT INTO {table} VALUES (1, 'k', {', '.join(t[1] for t in types)});"
                    f"INSERT INTO {table} (id, k) VALUES (2, 'k'), (3, 'k');")
-        source.purge(table, "id < 3", "--dest", dest.url, "--dest-table", f"{table}_all", *layout)
+        source.purge(table, "id < 3", "--dest", dest.url, "--into", f"{table}_all", *layout)
         shown = {f"c{n}": t[2] for n, t in enumerate(types) if t[2] and source.dialect != dest.dialect}
         row = dest.rows(f"{table}_all", "id = 1", ", ".join(["id", *shown]))[0]
         assert row.replace("|", "\t").split("\t") == ["1", *shown.values()], (source.kind, dest.kind, row)
@@ -475,7 +475,7 @@ def the_same_command_after_a_kill_doubles_nothing(db):
         move = Move(db, layout)
         move.run(fault="erase.before@2=kill", code=KILLED)
         db.drover("sql", "purge", "--url", db.url, "--table", move.table, "--where", "id <= 40", "--allow-scan",
-                  "--allow-no-key", "--dest", db.url, "--dest-table", move.history, "--yes", code=code)
+                  "--allow-no-key", "--dest", db.url, "--into", move.history, "--yes", code=code)
         assert code != 0 or move.moved() == move.due
         db.drover("run", "1", "--yes")
         assert move.moved() == move.due and sorted(move.rows() + move.due) == move.whole

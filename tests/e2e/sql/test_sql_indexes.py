@@ -112,7 +112,7 @@ def a_descending_index_serves_a_filter(db):
     database = {"postgres": "public", "sqlite": "main"}.get(db.kind, "drover")
     shutil.rmtree(db.data, ignore_errors=True)
     there_and_back(db, "filtered", "at <= 600", scans=None if db.kind in INNODB else 3, erase=lambda: run(
-        db, "purge", "--store", db.url, "--database", database, "--collection", "filtered", "--filter",
+        db, "purge", "--url", db.url, "--database", database, "--collection", "filtered", "--filter",
         json.dumps({"at": {"le": 600}})))
 
 
@@ -120,7 +120,7 @@ def a_descending_index_serves_a_filter(db):
 def a_listed_walk_goes_on_after_a_kill_in_the_order_that_was_asked_for(db):
     make_indexed(db, "killed", "PRIMARY KEY", "(at DESC)")
     whole = db.rows("killed")
-    purge(db, "killed", "at <= 600", "--key", "at", fault="erase.after@3=kill", code=KILLED)
+    purge(db, "killed", "at <= 600", "--order-by", "at", fault="erase.after@3=kill", code=KILLED)
     assert db.number("SELECT min(at) FROM killed") == 3 * BATCH + 1
     db.sql("UPDATE killed SET at = 9000 WHERE at = 600;")
     db.drover("run", "1")
@@ -167,7 +167,7 @@ def a_table_may_be_named_with_its_schema(db):
     if db.kind == "postgres":
         db.sql("CREATE SCHEMA auth;")
     db.fill(name, "id int PRIMARY KEY", "n", 50)
-    for options in ((), ("--with-children",), ("--dest", db.url, "--dest-table", "old_people")):
+    for options in ((), ("--with-children",), ("--dest", db.url, "--into", "old_people")):
         there_and_back(db, name, "id <= 20", lambda: purge(db, name, "id <= 20", *options), None, None)
     purge(db, f"{schema}.nobody", "id <= 20", code=NOT_FOUND)
     config = f"{db.folder}-config.json"

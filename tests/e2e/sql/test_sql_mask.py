@@ -332,7 +332,7 @@ def login_needs_only_the_masked_columns(site):
 @case("sqlite", "postgres", long=ALL)
 def held_rows_are_not_masked(site):
     people(site, "held", 10)
-    site.drover("legal-hold", "add", "case", "--url", site.url, "--table", "held", "--where", "score = 2", "--reason",
+    site.drover("legal-hold", "add", "case", "--url", site.url, "--table", "held", "--where", "score = 2", "--note",
                 "court")
     mask(site, "held", "id < 5", PEOPLE)
     assert site.rows("held", "phone IS NULL", "id") == ["1", "3", "4"] and is_nothing_due(site, "held", "id < 5",
@@ -356,8 +356,8 @@ def archive_and_irreversible(site):
     first = site.rows("shown", "id <= 2")
     mask(site, "shown", "id <= 5", PEOPLE)
     assert "login2" in site.drover("archive", "show", "1", "--key", "2")
-    site.drover("archive", "restore", "1", "--filter", '{"id": {"le": 2}}', "--into", "shown_copy", "--yes")
-    site.drover("archive", "restore", "1", "--key", "2", "--yes")
+    site.drover("restore", "1", "--filter", '{"id": {"le": 2}}', "--into", "shown_copy", "--yes")
+    site.drover("restore", "1", "--key", "2", "--yes")
     assert site.rows("shown_copy") == first and site.rows("shown", "login LIKE 'masked-%'", "id") == ["1", "3", "4",
                                                                                                       "5"]
     mask(site, "shown", "id > 5", PEOPLE, "--irreversible")

@@ -83,7 +83,7 @@ def what_no_option_lifts_comes_last(site):
 def a_nightly_job_that_would_delete_nothing_learns_all_options(site):
     make_jobs(site)
     site.sql("ALTER TABLE jobs ADD ended date; UPDATE jobs SET ended = '2001-01-01' WHERE id < 9;")
-    said = purge(site, "jobs", "--older-than", "30d", "--field", "ended", "--yes").stderr
+    said = purge(site, "jobs", "--older-than", "30d", "--column", "ended", "--yes").stderr
     assert "--with-children" in said and "--allow-triggers" in said, said
     same(len(site.rows("jobs")), 20)
 
@@ -156,7 +156,7 @@ def rows_that_stay_come_first_and_leave_the_headline(site):
 def plans_are_short(site):
     site.fill("events", "id int PRIMARY KEY, created date, kind varchar(9)",
               "n, CASE WHEN n < 400 THEN date('2001-01-01') ELSE date('2999-01-01') END, 'debug'")
-    said = site.purge("events", "kind = 'debug'", "--older-than", "90d", "--field", "created", "-n")
+    said = site.purge("events", "kind = 'debug'", "--older-than", "90d", "--column", "created", "-n")
     assert len(said.split()) <= 80, said
     make_users(site, 12)
     job = ("users", "--where", "id < 9", "--with-children", "-n")

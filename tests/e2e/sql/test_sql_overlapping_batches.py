@@ -20,7 +20,7 @@ from wide_site import SERVER_OPTIONS
 ROWS, SELECTED = 25000, 24000
 DUE = f"at <= {SELECTED}"
 # A job's words, and its batch. A batch of 2,500 keys takes a whole slice of the list.
-JOBS = {"expression": (("purge", "--where", DUE), 1000), "index": (("purge", "--where", DUE, "--key", "at"), 1000),
+JOBS = {"expression": (("purge", "--where", DUE), 1000), "index": (("purge", "--where", DUE, "--order-by", "at"), 1000),
         "list": (("purge", "--keys-from"), 1000), "slices": (("purge", "--keys-from"), 2500),
         "mask": (("mask", "--where", DUE, "--mask", "note=null"), 1000)}
 FAULTS = ("store.sql.take.deleted@{}=kill", "erase.archived@{}=kill", "erase.before@{}=kill", "erase.after@{}=kill",
@@ -169,7 +169,7 @@ def a_batch_that_waits_too_long_for_its_turn_is_done_again(db):
 def a_pause_and_a_stop_leave_no_transaction_open(db):
     for name in ("expression", "list") if IS_LONG else ["expression"]:
         with db.in_mid_run(name) as process:
-            db.drover("pause", "1", "--reason", "test")
+            db.drover("pause", "1", "--note", "test")
             wait_for("the pause", lambda: db.status() == "paused")
             db.wait_until_idle()
             wait_for("exact counts", lambda: db.items()["done"] == db.count_done() < SELECTED, 20)
@@ -189,7 +189,7 @@ def a_stop_and_a_rollback_in_mid_run_are_exact(db):
         must(db.items()["done"] == db.count_done() < SELECTED, f"{db.items()}, but {db.count_done()} rows are gone")
         db.roll_back()
         with db.in_mid_run(name) as process:
-            db.drover("stop", "1", "--now", "--yes")
+            db.drover("stop", "1", "--rollback", "--yes")
             same(process.wait(), ROLLED_BACK)
         db.check_back()
 

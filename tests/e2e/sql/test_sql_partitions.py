@@ -104,7 +104,7 @@ class Months:
 
 def planned(db, table, where, *options):
     """The partitions that a plan would drop, by the ends of their names."""
-    said = db.purge(table, where, "--drop-partitions", "--whole-table", "--allow-no-key", "--dry-run", "--json",
+    said = db.purge(table, where, "--drop-partitions", "--allow-all", "--allow-no-key", "--dry-run", "--json",
                     *options)
     steps = json.JSONDecoder().raw_decode(said)[0]["step_list"]
     ranges = (json.loads(step["query"])["range"] for step in steps)
@@ -516,7 +516,7 @@ def the_archive_restores_rows_and_can_be_imported(db):
     m.run()
     copy = db.data + "-archive"
     shutil.copytree(next(pathlib.Path(db.data).rglob("manifest*")).parent, copy)
-    db.drover("archive", "restore", "1", "--filter", '{"id": 5}', "--yes")
+    db.drover("restore", "1", "--filter", '{"id": 5}', "--yes")
     assert db.rows(m.table, "id = 5") == ["5\t2020-01-06\ta"] and m.partitions()[:2] == ["p1", "p3"]
     shutil.rmtree(db.data)
     db.drover("archive", "import", copy)
@@ -528,7 +528,7 @@ def the_archive_restores_rows_and_can_be_imported(db):
 def other_tables_are_purged_as_usual(db):
     db.fill("plain", "id integer PRIMARY KEY", "n", 20)
     db.there_and_back("plain", "id < 9", "--drop-partitions")
-    db.purge("plain", "id < 9", "--drop-partitions", "--dest", db.url, "--dest-table", "old", code=INPUT)
+    db.purge("plain", "id < 9", "--drop-partitions", "--dest", db.url, "--into", "old", code=INPUT)
     db.purge("plain", "id < 9", "--drop-partitions", "--with-children", code=INPUT)
 
 

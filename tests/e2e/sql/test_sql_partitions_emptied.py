@@ -62,7 +62,7 @@ class Builds:
     def stopped(self, point, then="", url=None, more=(), code=0, where=DUE):
         """The block runs while the purge stands at the point. It gets a function that goes on to the next stop."""
         job = self.db.job("builds", where, url)
-        with running(DROVER, "--data", self.db.data, *job, "--drop-partitions", "--lanes", "1", *more,
+        with running(DROVER, "--data", self.db.data, *job, "--drop-partitions", "--concurrency", "1", *more,
                      fault=f"{point}=stop{then}") as purge:
             def go_on():
                 purge.send_signal(signal.SIGCONT)
@@ -88,7 +88,7 @@ class Builds:
 
 
 def emptied(db, where=DUE, *options, table="builds"):
-    said = db.purge(table, where, "--drop-partitions", "--whole-table", "--dry-run", "--json", *options)
+    said = db.purge(table, where, "--drop-partitions", "--allow-all", "--dry-run", "--json", *options)
     ranges = [json.loads(step["query"])["range"] for step in json.JSONDecoder().raw_decode(said)[0]["step_list"]]
     return " ".join(sorted(r["partition"]["name"][-3:] for r in ranges if r.get("keeps_partition")))
 
@@ -261,7 +261,7 @@ def lost_replies_keep_the_rows_that_do_not_match(db):
 def without_an_archive_a_kill_after_the_drop_keeps_the_count(db):
     for meanwhile in "SELECT 1;", "INSERT INTO builds (id, part) VALUES (900, 100);":
         b = Builds(db)
-        b.run("--irreversible", "--lanes", "1", code=KILLED, fault="partition.dropped=kill")
+        b.run("--irreversible", "--concurrency", "1", code=KILLED, fault="partition.dropped=kill")
         db.sql(meanwhile)
         db.drover("run", "1", "--yes")
         assert db.rows("builds", "id < 900") == b.kept

@@ -36,7 +36,7 @@ def the_name_of_the_database_protects(db):
         assert "protect" in db.purge("invoices", "id = 1", *protecting(db, "drover"), url=url, code=REFUSED)
     db.purge("invoices", "id = 1", *protecting(db, "other.invoices", "drover.items"))
     assert len(db.rows("invoices")) == 8
-    db.drover("archive", "restore", "1", "--filter", '{"id": 1}', "--yes", *protecting(db, "drover"))
+    db.drover("restore", "1", "--filter", '{"id": 1}', "--yes", *protecting(db, "drover"))
     assert len(db.rows("invoices")) == 9
 
 

@@ -128,7 +128,7 @@ refusals() {
     purge --table t --where 'nope < 40' --yes >"$out" 2>&1 || code=$?
     truth "$kind: a column that is not there ($code)" [ "$code" != 0 ]
     code=0
-    purge --table t --where 'e < 40' --key name --yes >"$out" 2>&1 || code=$?
+    purge --table t --where 'e < 40' --order-by name --yes >"$out" 2>&1 || code=$?
     truth "$kind: a key without an index ($code)" [ "$code" != 0 ]
     if [ "$dialect" != sqlite ]; then
         expect_error 4 "$kind: a table without a key" UNSUPPORTED 'allow-no-key' -- purge --table keyless --where 'a = 1' --yes
@@ -167,8 +167,8 @@ purge_killed_and_undone() {
     same "$kind: every byte is back" "$(digest t)" "$whole"
     # Few rows by an index that serves the expression.
     expect_json 0 "$kind: by an index" '.parts[0] | .strategy == "indexed" and .efficiency == "medium"' -- \
-        purge --table t --where 'e = 7' --key e --dry-run
-    expect 0 "$kind: by an index, done" -- purge --table t --where 'e = 7' --key e --limit-per-batch 50 --yes --quiet
+        purge --table t --where 'e = 7' --order-by e --dry-run
+    expect 0 "$kind: by an index, done" -- purge --table t --where 'e = 7' --order-by e --batch-max 50 --yes --quiet
     same "$kind: its rows are gone" "$(q 'SELECT count(*) FROM t WHERE e = 7')" 0
     same "$kind: and only those" "$(count t)" $((rows - rows / 100))
     expect 0 "$kind: undone as well" -- "$drover" rollback 2 --yes --quiet
@@ -180,8 +180,8 @@ held() { # held OP: its table is out of use and waits
 }
 drop_and_hold() {
     whole=$(digest t)
-    expect_json 0 "$kind: the plan of a drop" '.no_return == 3' -- purge --table t --mode drop --hold-days 3 --irreversible --dry-run
-    "$drover" sql purge --url "$url" --table t --mode drop --hold-days 3 --irreversible --yes --quiet >"$top/drop.out" 2>&1 &
+    expect_json 0 "$kind: the plan of a drop" '.no_return == 3' -- purge --table t --mode drop --grace-period 3 --irreversible --dry-run
+    "$drover" sql purge --url "$url" --table t --mode drop --grace-period 3 --irreversible --yes --quiet >"$top/drop.out" 2>&1 &
     run=$!
     pids="$pids $run"
     truth "$kind: it is held" until_true 20 held 1
@@ -237,7 +237,7 @@ truncated() {
 by_filter() {
     whole=$(digest t)
     case $dialect in sqlite) database=main ;; mariadb) database=drover ;; postgres) database=public ;; esac
-    expect 0 "$kind: by a filter" -- "$drover" purge --store "$url" --database $database --collection t \
+    expect 0 "$kind: by a filter" -- "$drover" purge --url "$url" --database $database --collection t \
         --filter '{"e": {"ge": 90}}' --yes --quiet
     same "$kind: its rows are gone, and only those" "$(count t) $(count 't WHERE e < 90')" "$((rows * 9 / 10)) $((rows * 9 / 10))"
     expect 0 "$kind: the filter's rollback" -- "$drover" rollback 1 --yes --quiet

@@ -131,7 +131,7 @@ class Trial:
             where = " AND ".join(terms)
             if SELECTED_MIN <= int(self.ask(f"SELECT count(*) FROM twin WHERE {where}")[0][0]) < ROWS:
                 order = self.draw.choice(([], ["c0"], self.index, self.index, self.key))
-                return where, ["--where", where, *(word for name in order for word in ("--key", name))]
+                return where, ["--where", where, *(word for name in order for word in ("--order-by", name))]
 
     def draw_list(self):
         """Some of its keys have no row."""

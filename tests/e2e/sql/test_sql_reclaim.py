@@ -105,7 +105,7 @@ def rowids_that_a_saved_plan_needs_stay(db):
 def a_policy_reclaims_under_a_legal_hold(db):
     db.sql("PRAGMA journal_mode = WAL;")
     fill(db, "t")
-    db.drover("legal-hold", "add", "case", "--url", db.url, "--table", "t", "--where", "id = 1", "--reason", "court")
+    db.drover("legal-hold", "add", "case", "--url", db.url, "--table", "t", "--where", "id = 1", "--note", "court")
     Path(db.data, "policies.yaml").write_text(json.dumps({"policies": {"old": {
         "store": db.url, "table": "t", "where": MOST, "schedule": "@daily", "allow_scan": True, "max_items": 1000,
         "reclaim": True}}}))

@@ -121,7 +121,7 @@ def a_long_list_of_keys_does_not_read_the_table(db):
 def ages_of_a_few_tenants_use_their_index(db):
     create(db, "aged", "id int PRIMARY KEY, tenant int, at int", "n, n % 500, 1600000000 + n", 50000, "tenant, at")
     db.sql("CREATE INDEX aged_at ON aged (at);")
-    reads = reads_of_purge(db, "aged", "--older-than", "forever", "--field", "at", "--age-per", "tenant",
+    reads = reads_of_purge(db, "aged", "--older-than", "forever", "--column", "at", "--age-per", "tenant",
                            "--age-for", "7=1d", "--age-for", "9=2d")
     must(db.number("SELECT count(*) FROM aged") == 49800 and reads < 10000, reads)
 
@@ -135,7 +135,7 @@ def a_few_rows_that_several_indexes_find_do_not_cost_the_table(db):
            f"INSERT INTO gone VALUES (3), (5); ANALYZE {'TABLE' * (db.kind in INNODB)} either, gone;")
     for selection, left in ((("--where", f"tenant = 1 OR at <= {now - 60 * 59900}"), 59841),
                             (("--where", "tenant IN (SELECT tenant FROM gone)"), 59723),
-                            (("--older-than", "100d", "--field", "at", "--age-per", "tenant", "--age-for", "7=1h"),
+                            (("--older-than", "100d", "--column", "at", "--age-per", "tenant", "--age-for", "7=1h"),
                              59664)):
         reads = reads_of_purge(db, "either", *selection, "--batch-max", "40")
         same(db.number("SELECT count(*) FROM either"), left)
@@ -192,7 +192,7 @@ def a_listed_key_is_not_cut_to_fit_its_domain(db):
 def an_irreversible_purge_fills_its_batches_along_any_index(db):
     for values in "n", "floor(n / 100)":
         create(db, "filled", "id int PRIMARY KEY, at int", f"n, {values}", 12000, "at")
-        purge(db, "filled", "--where", "id <= 11000 AND at >= 0", "--key", "at", "--irreversible",
+        purge(db, "filled", "--where", "id <= 11000 AND at >= 0", "--order-by", "at", "--irreversible",
               "--batch-min", "1000", "--batch-max", "1000", fault="erase.after@20=kill")
         same((db.number("SELECT count(*) FROM filled"), db.items()["done"]), (1000, 11000))
 
@@ -280,7 +280,7 @@ def a_night_ranks_only_the_parents_that_have_old_rows(db):
                f"n, CASE WHEN n <= 20 THEN 90000 + n % 5 WHEN n <= 72 THEN 0 ELSE n / 12 END, "
                f"{now} - 3600 * (60000 - n)", 60000, ", ".join((*per, "at")))
         db.sql(f"CREATE INDEX nightly_at ON nightly (at); ANALYZE {'TABLE' * (db.kind in INNODB)} nightly;")
-        options = *newest(4, per), "--older-than", "59940h", "--field", "at"
+        options = *newest(4, per), "--older-than", "59940h", "--column", "at"
         plan = json.JSONDecoder().raw_decode(purge(db, "nightly", *options, "--dry-run", "--json"))[0]
         same(plan["parts"][0].get("warning"), None)
         oldest = time.gmtime(now - 3600 * (60000 - (21 if per else 1)))
@@ -297,7 +297,7 @@ def the_cutoff_of_a_parent_is_not_sought_among_all_rows(db):
            f"n, n % 25, n % 16, {now} - 3600 * (40000 - n) - 1800", 40000, "at")
     for index, left in ("b, a, at", 39600), ("b DESC, a, at DESC", 39200):
         db.sql(f"CREATE INDEX shared_y ON shared ({index}); ANALYZE {'TABLE' * (db.kind in INNODB)} shared;")
-        reads = reads_of_purge(db, "shared", *newest(5, "ab"), "--older-than", f"{left}h", "--field", "at")
+        reads = reads_of_purge(db, "shared", *newest(5, "ab"), "--older-than", f"{left}h", "--column", "at")
         must(db.number("SELECT count(*) FROM shared") == left and reads < 200000, (index, reads))
         db.sql(f"DROP INDEX shared_y {'ON shared' * (db.kind in INNODB)};")
 
@@ -307,7 +307,7 @@ def the_newest_by_an_enum_are_kept_although_they_are_old(db):
     create(db, "graded", "n int PRIMARY KEY, grade enum('low', 'medium', 'high'), at bigint",
            "n, CASE n WHEN 1 THEN 'high' WHEN 2 THEN 'medium' ELSE 'low' END,"
            f" CASE WHEN n <= 5 THEN 1600000000 ELSE {int(time.time())} END", 200, "grade")
-    purge(db, "graded", "--keep-newest", "2", "--newest-by", "grade", "--older-than", "1d", "--field", "at")
+    purge(db, "graded", "--keep-newest", "2", "--newest-by", "grade", "--older-than", "1d", "--column", "at")
     same(db.rows("graded", "n <= 5", columns="n"), ["1", "2"])
 
 
@@ -338,7 +338,7 @@ def the_repeated_hour_is_ranked_and_walked_without_help_from_an_index(db):
     db.load_zone("Europe/Berlin")
     stamp = "TIMESTAMP '2021-10-30 23:30:00' + INTERVAL 10 * (n DIV 4) MINUTE"
     zoned = "--where", "n > 0", "--where-timezone", "Europe/Berlin", "--allow-scan", "--batch-max", "7"
-    for key, more in (["a", "at", "n"], ()), (["n"], ("--older-than", "1d", "--field", "at")):
+    for key, more in (["a", "at", "n"], ()), (["n"], ("--older-than", "1d", "--column", "at")):
         create(db, "repeated", f"n int, a int, at timestamp NOT NULL, PRIMARY KEY ({', '.join(key)})",
                f"n, n % 2, {stamp}", 56, "n")
         kept = find_kept(db, "repeated", 5, ["a"], key)

@@ -193,7 +193,7 @@ def a_daemon_runs_statements_under_its_guards(site):
     config = pathlib.Path(site.folder + ".json")
     config.write_text(json.dumps({"stores": {"shop": site.url}, "protect": ["users"]}))
     config.chmod(0o600)
-    site.drover("legal-hold", "add", "h", "--url", site.url, "--table", "tags", "--where", "tid = 2", "--reason", "x")
+    site.drover("legal-hold", "add", "h", "--url", site.url, "--table", "tags", "--where", "tid = 2", "--note", "x")
     with serving("--data", site.data, "--config", str(config)) as daemon:
         command = ("--server", daemon.url, "sql", "run", "--url", "shop", "--yes", "--allow-scan")
         for sql in ("", "DELETE FROM tags WHERE tid = 1;"):

@@ -109,7 +109,7 @@ def the_dry_run_foresees_constraints_and_holds(site):
     before = site.rows("t")
     run(site, "DELETE FROM t WHERE id = 1; UPDATE t SET email = 1 WHERE id = 2; UPDATE t SET email = 2 WHERE id = 3;"
               "UPDATE t SET high = 20 WHERE id > 5; UPDATE t SET low = 10 WHERE id > 5; DELETE FROM t WHERE id = 9;")
-    site.drover("legal-hold", "add", "h", "--url", site.url, "--table", "t", "--where", "id >= 8", "--reason", "x")
+    site.drover("legal-hold", "add", "h", "--url", site.url, "--table", "t", "--where", "id >= 8", "--note", "x")
     assert roll_back(site)["conflicts"] == 4
     site.drover("legal-hold", "release", "h", "--yes")
     assert roll_back(site)["conflicts"] == 0

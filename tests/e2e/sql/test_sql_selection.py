@@ -71,7 +71,7 @@ def an_expression_that_reads_its_table_is_evaluated_once(db):
     purge_there_and_back(db, "oldest", first("oldest", "at", 200), batch=50)
     purge_there_and_back(db, "oldest", "at < (SELECT upto FROM oldest_limit) AND id > 9", batch=50)
     purge_there_and_back(db, "oldest", "at < 300 AND (SELECT count(*) FROM oldest) > 590", CHILDREN, batch=20)
-    purge_there_and_back(db, "oldest", "at < (SELECT avg(at) FROM oldest)", "--dest", db.url, "--dest-table", "older")
+    purge_there_and_back(db, "oldest", "at < (SELECT avg(at) FROM oldest)", "--dest", db.url, "--into", "older")
     assert count(db, "older") == 0
 
 

@@ -47,8 +47,8 @@ def a_tree_goes_leaves_first_and_comes_back_root_first(db):
     db.drover("rollback", "1", "--yes")
     assert db.rows("tree") == whole
     if db.kind in SERVERS:
-        db.drover("purge", "--store", db.url, "--database", "drover" if db.dialect == "mariadb" else "public",
-                  "--collection", "tree", "--filter", '{"id": {"ne": 256}}', "--whole-collection",
+        db.drover("purge", "--url", db.url, "--database", "drover" if db.dialect == "mariadb" else "public",
+                  "--collection", "tree", "--filter", '{"id": {"ne": 256}}', "--allow-all",
                   "--allow-scan", "--yes")
         assert db.rows("tree") == kept
 
@@ -298,7 +298,7 @@ def a_filter_on_the_integer_primary_key_needs_no_other_index(db):
     db.fill("numbered", "id INTEGER PRIMARY KEY, v int", "n, n % 7")
     db.sql("CREATE INDEX numbered_v ON numbered (v);")
     shutil.rmtree(db.data, ignore_errors=True)
-    job = "purge", "--store", db.url, "--database", "main", "--collection", "numbered", "--yes", "--filter"
+    job = "purge", "--url", db.url, "--database", "main", "--collection", "numbered", "--yes", "--filter"
     assert "numbered_v" in db.drover(*job, '{"id": {"gt": 5}, "v": 3}', "--dry-run", "--verbose")
     whole, kept = db.rows("numbered"), db.rows("numbered", "id <= 5 OR id > 590")
     db.drover(*job, '{"id": {"gt": 5, "le": 590}}')
@@ -327,7 +327,7 @@ def statement_logging_is_refused_or_switched_and_ignored_indexes_are_left_out(db
     db.admin("SET GLOBAL binlog_format = 'STATEMENT'")
     assert right in db.purge("logged", "v < 5", code=REFUSED)
     db.admin(f"GRANT {right} ON *.* TO drover")
-    db.there_and_back("logged", "v < 5", "--key", "v")
+    db.there_and_back("logged", "v < 5", "--order-by", "v")
 
 
 @case("postgres")

@@ -47,7 +47,7 @@ def cost(db, command, table, *options):
 @case(*SERVERS)
 def a_night_with_nothing_due_logs_in_once(db):
     fill(db, "quiet", due=0)
-    for selection in (("--where", DUE), ("--older-than", "30d", "--field", "at")):
+    for selection in (("--where", DUE), ("--older-than", "30d", "--column", "at")):
         logins, statements = cost(db, "purge", "quiet", *selection)
         assert logins == 1 and 10 < statements <= 65, (selection, logins, statements)
 
@@ -58,7 +58,7 @@ def a_small_job_runs_on_the_connection_of_its_plan(db):
     keys.write_text("id\n1\n2\n3\n")
     for table, left, command, *options in (
             ("by_where", 597, "purge", "--where", DUE),
-            ("by_age", 597, "purge", "--older-than", "7000d", "--field", "at"),
+            ("by_age", 597, "purge", "--older-than", "7000d", "--column", "at"),
             ("by_list", 597, "purge", "--keys-from", str(keys)),
             ("by_rank", 590, "purge", "--keep-newest", "59", "--newest-per", "account", "--newest-by", "at"),
             ("masked", 597, "mask", "--where", DUE, "--mask", "note=null")):

@@ -85,7 +85,7 @@ def the_order_of_day_and_month_applies(site):
 def a_legal_hold_keeps_its_meaning(site):
     create(site, "day")
     site.drover("legal-hold", "add", "h", "--url", site.url, "--table", "t", "--where", "day::text LIKE '1990-12-2%'",
-                "--reason", "x")
+                "--note", "x")
     set_styles(site, "DateStyle = German")
     for words in (), ("--with-children",):
         run(site, "DELETE FROM t WHERE day::text LIKE '%.1990'", *words)

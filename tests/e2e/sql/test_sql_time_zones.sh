@@ -75,7 +75,7 @@ stands_still() {
 clocks_agree() {
     for clock in "$@"; do
         before=$(q "SELECT $clock")
-        fixed=$(purge --table due --where "$clock IS NULL OR id = 3" --whole-table --allow-scan --dry-run --json |
+        fixed=$(purge --table due --where "$clock IS NULL OR id = 3" --allow-all --allow-scan --dry-run --json |
             jq -r '.scope[] | select(.label == "evaluated as").text | sub(" IS NULL OR.*"; "")')
         truth "$dialect: $clock is $fixed" is_between "$before" "$(q "SELECT $fixed")" "$(q "SELECT $clock")"
     done
@@ -121,7 +121,7 @@ repeated_hour() {
     q "CREATE INDEX by_at ON autumn(at); CREATE TABLE keyless AS SELECT * FROM autumn;
        CREATE TABLE timed AS SELECT * FROM autumn; ALTER TABLE timed ADD PRIMARY KEY (at)"
     like_delete autumn "$late"
-    like_delete autumn "$late" --key at
+    like_delete autumn "$late" --order-by at
     like_delete timed "$late AND id % 5 > 0"
     like_delete timed "$late AND id IN (SELECT n FROM numbers WHERE n <> 16)" --irreversible --allow-scan
     like_delete keyless "$late" --allow-no-key --allow-scan
@@ -157,7 +157,7 @@ test_mariadb() {
        CREATE INDEX by_odd ON autumn(odd);
        CREATE TABLE kinds(kind ENUM('z', 'it''s', 'a'), id INT, v INT, PRIMARY KEY (kind, id));
        INSERT INTO kinds SELECT n % 3 + 1, n, n FROM numbers WHERE n <= 60"
-    like_delete autumn 'id > 2' --key odd --allow-scan
+    like_delete autumn 'id > 2' --order-by odd --allow-scan
     repeated_hour
     like_delete kinds 'v > 10'
     like_delete kinds 'v > 50' --allow-no-key --allow-scan

@@ -74,7 +74,7 @@ def the_clock_is_read_once(site):
 def a_soft_delete_needs_no_consent(site):
     site.fill("t", "id int PRIMARY KEY, seen date, deleted_at timestamp NULL", "n, current_date, NULL", 100)
     site.sql("UPDATE t SET seen = '2020-01-01' WHERE id < 6;")
-    update(site, "deleted_at = now()", "--older-than", "2y", "--field", "seen", where="deleted_at IS NULL")
+    update(site, "deleted_at = now()", "--older-than", "2y", "--column", "seen", where="deleted_at IS NULL")
     assert site.rows("t", "deleted_at > '2024-01-01'") == site.rows("t", "id < 6")
 
 

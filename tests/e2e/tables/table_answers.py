@@ -36,7 +36,7 @@ class Fronts:
         return contextlib.closing(self.gateway.connect("f1", is_admin=True))
 
     def option(self, front):
-        return "--front", f"{front}={admin_url(self.gateway, front)}"
+        return "--router", f"{front}={admin_url(self.gateway, front)}"
 
     def create(self, table, columns, shards=2, front="f1", nodes=(1, 2), **expected):
         args = self.case.create_args(shards, 1, nodes, *self.option(front), table=table)
@@ -47,7 +47,7 @@ class Fronts:
         self.must("table", "exec", table, "--do", statement, "--undo", "SELECT 1 FROM {shard}", *more, *YES, **expected)
 
     def rebalance(self, table, *more, **expected):
-        self.must("table", "rebalance", table, "--hold", "0s", *more, *YES, **expected)
+        self.must("table", "rebalance", table, "--grace-period", "0s", *more, *YES, **expected)
 
     def move(self, table):
         nodes = self.case.nodes.all
@@ -98,15 +98,15 @@ def the_key_keeps_its_hash(f):
                            "ALTER TABLE `{shard}` MODIFY name VARBINARY(40)", "ALTER TABLE {shard} ADD c FLOAT"]}
     for statement in (*refused[f.kind], "ALTER TABLE {shard} RENAME TO other",
                       "UPDATE {shard} SET n = 0, name = CONCAT(name, 'x')", "INSERT INTO {shard} VALUES ('x', 1)"):
-        f.change("logins", statement, "--on-fronts", "never", wanted=REFUSED)
+        f.change("logins", statement, "--on-routers", "never", wanted=REFUSED)
     f.change("logins", "CREATE UNIQUE INDEX {shard}_n ON {shard} (n)", wanted=REFUSED)
-    f.change("logins", "UPDATE {shard} SET n = LENGTH(name) WHERE name = 'user1'", "--on-fronts", "never")
+    f.change("logins", "UPDATE {shard} SET n = LENGTH(name) WHERE name = 'user1'", "--on-routers", "never")
     f.change("logins", {"postgres": "ALTER TABLE {shard} ALTER n TYPE TEXT USING n::text",
                         "mariadb": "ALTER TABLE {shard} MODIFY name VARCHAR(400)"}[f.kind])
     if f.kind == "mariadb":
         block = "BEGIN NOT ATOMIC ALTER TABLE {shard} CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_%s; END"
         default = f.value("SELECT @@collation_database").removeprefix("utf8mb4_")
-        f.must("table", "exec", "logins", "--do", block % "bin", "--undo", block % default, "--on-fronts", "last",
+        f.must("table", "exec", "logins", "--do", block % "bin", "--undo", block % default, "--on-routers", "last",
                *YES, wanted=ROLLED_BACK)
     f.change("logins", "ALTER TABLE {shard} ADD twice INT GENERATED ALWAYS AS (LENGTH(name) * 2) STORED")
     f.ask("INSERT INTO logins (name) VALUES ('new')")
@@ -152,7 +152,7 @@ def a_migration_is_noticed(f):
         migration = "SET drover.is_changing = on; " + migration  # as where drover is not a superuser
     f.ask(migration)
     f.must("health", wanted=UNHEALTHY, says="column age*table exec users")
-    f.change("users", "ALTER TABLE {shard} ADD age INT", "--on-fronts", "never")
+    f.change("users", "ALTER TABLE {shard} ADD age INT", "--on-routers", "never")
     if f.kind == "postgres":
         f.ask("ALTER TYPE mood ADD VALUE 'glad'; DROP FOREIGN TABLE drover_part_users_s1")
         must({d["table"] for d in f.case.drover.findings("table_mismatch")} == {"typed", "users"}, "not noticed")
@@ -199,7 +199,7 @@ def a_person_accepts_what_differs(f):
     must(first.stderr.rstrip().endswith(" ".join(options)), "the last line is not the whole command")
     must(ask_at_terminal(*options[2:]).returncode == REFUSED, "one was not accepted")
     must(ask_at_terminal(*options).returncode == 0, "all were accepted")
-    f.must("table", "drop", "asked", "--hold", "0s", *YES)
+    f.must("table", "drop", "asked", "--grace-period", "0s", *YES)
 
 
 def no_update_is_lost(f):
@@ -298,7 +298,7 @@ def a_backup_is_restored(f):
                   "mariadb": ("--single-transaction", "--no-create-info", "--skip-no-data-med", "--skip-add-locks",
                               "users")}[f.kind])
     f.ask("DROP VIEW noted")
-    f.must("table", "drop", "users", "--hold", "0s", *YES)
+    f.must("table", "drop", "users", "--grace-period", "0s", *YES)
     f.create("users", SERIAL[f.kind] + ", age INT", shards=3)
     load(rows)
     whole = dump()

@@ -31,7 +31,7 @@ def frozen(case, *args):
 
 @contextlib.contextmanager
 def running_a_job(case):
-    with case.drover.start("table", "drop", "other", "--hold", "1h", *YES) as job:
+    with case.drover.start("table", "drop", "other", "--grace-period", "1h", *YES) as job:
         try:
             case.until(lambda: case.drover.is_held(case.drover.last_op()), 120, pause=0.1)
             yield
@@ -49,8 +49,8 @@ def commands_wait_for_maintenance(case):
     case.create(1, 1, (1,)).fill(20)
     create = [word for word in case.create_args(1, 1, (1,), table="other") if word != "--quiet"]
     for first, second, ending in ((("health",), create, signal.SIGCONT),
-                                  (("health", "--recover"), ("cleanup", "--clusters"), signal.SIGCONT),
-                                  (("cleanup", "--clusters"), ("alerts", "check"), signal.SIGCONT),
+                                  (("health", "--recover"), ("cleanup", "--leftovers"), signal.SIGCONT),
+                                  (("cleanup", "--leftovers"), ("alerts", "check"), signal.SIGCONT),
                                   (("alerts", "check"), ("work",), signal.SIGKILL)):
         with frozen(case, *first) as maintenance:
             waiter = case.drover.start(*second)

@@ -66,7 +66,7 @@ def keep_running(command, is_ending):
 
 def a_benchmark_keeps_its_balances(site):
     table, load, wrong = pgbench(site) if site.kind == "postgres" else sysbench(site)
-    reshard = ("table", "reshard", table, "--shards", 16, "--hold", "0s", *PATIENT, *YES)
+    reshard = ("table", "reshard", table, "--shards", 16, "--grace-period", "0s", *PATIENT, *YES)
     is_ending = threading.Event()
     with concurrent.futures.ThreadPoolExecutor() as pool:
         output = pool.submit(keep_running, load, is_ending)

@@ -17,7 +17,7 @@ from sql_wire import SqlError
 from harness import BLOCKED, NOT_FOUND, REFUSED, ask, ask_json, must
 
 ITEMS = ("CREATE TABLE items (id INT PRIMARY KEY, v INT)", "INSERT INTO items VALUES (1, 1), (2, 2), (3, 3)")
-RESHARD = ("table", "reshard", "items", "--shards", 3, "--hold", "0s", *PATIENT, *YES)
+RESHARD = ("table", "reshard", "items", "--shards", 3, "--grace-period", "0s", *PATIENT, *YES)
 LONG_NAME = "long_" * 12
 ORNATE = {
     "postgres": f"""
@@ -140,7 +140,7 @@ def default_privileges_open_nothing(site):
     site.drover.must("run", op, *YES)
     site.drover.must(*RESHARD)
     check_closed()
-    site.drover.must("table", "rebalance", "items", "--front", "second=" + site.url("n2"), *YES,
+    site.drover.must("table", "rebalance", "items", "--router", "second=" + site.url("n2"), *YES,
                      says="warning: NOWAIT")
     must(site.ask("SELECT has_table_privilege('drover', 'items', 'DELETE')", database="n2") == [("f",)], "it is open")
     site.ask("GRANT ALL ON ALL TABLES IN SCHEMA public TO drover", "DROP TRIGGER drover_key ON items")
@@ -310,13 +310,13 @@ def retired_tables_are_refused_with_the_live_name(site):
 def a_switch_gets_more_time(site):
     site.ask(*ITEMS)
     op = kill_at(site, "fleet.plain.swap", *site.distribute("items"))
-    site.drover.must("tune", op, "--fence-ms", 44)
+    site.drover.must("tune", op, "--write-pause-ms", 44)
     with contextlib.closing(site.server.connect("shop", True)) as link:
         link.query("BEGIN")
         link.query("UPDATE items SET v = 9")
         run = site.drover.start("run", op, *YES)
         site.until(lambda: site.drover.has_step_error(op, "BUSY", "11 ms"), 60, pause=0.2)
-        site.drover.must("tune", op, "--fence-ms", "20s")
+        site.drover.must("tune", op, "--write-pause-ms", "20s")
     must(site.drover.finish(run)[0] == 0 and site.is_front("items"), "it did not go on")
 
 
@@ -357,10 +357,10 @@ def replication_is_not_broken(site):
         site.drover.must(*site.distribute("items"), wanted=REFUSED,
                          says="subscription:news" if site.kind == "postgres" else "--accept replicas")
         distribute = [source if word == site.url("shop") else word for word in site.distribute("items")]
-        for job in (distribute, (*create, "--front", source)):
+        for job in (distribute, (*create, "--router", source)):
             site.drover.must(*job, wanted=REFUSED, says="--accept replicas")
-        site.drover.must(*create, "--front", site.url("shop"))
-        rebalance = ("table", "rebalance", "more", "--front", source, "--dry-run")
+        site.drover.must(*create, "--router", site.url("shop"))
+        rebalance = ("table", "rebalance", "more", "--router", source, "--dry-run")
         site.drover.must(*rebalance, wanted=REFUSED, says="--accept replicas")
         site.drover.must(*rebalance, "--accept", "replicas")
 

@@ -14,7 +14,7 @@ from harness import must, until
 
 DATABASES = ("shop", "n1", "n2")
 # A loaded machine may need longer for a switch than the default allows.
-PATIENT = ("--fence-ms", 20000)
+PATIENT = ("--write-pause-ms", 20000)
 SERVERS = {"postgres": "SELECT srvname FROM pg_foreign_server", "mariadb": "SELECT Server_name FROM mysql.servers"}
 IS_FRONT = {"postgres": "SELECT 1 FROM pg_class WHERE oid = '{}'::regclass AND relkind = 'p'",
             "mariadb": "SELECT 1 FROM information_schema.TABLES WHERE ENGINE = 'SPIDER' AND TABLE_NAME = '{}'"}
@@ -58,11 +58,11 @@ class Site:
     def distribute(self, table, *accepted, shards=2, hold="0s", nodes=DATABASES[1:]):
         accepted += ("upserts",)
         return ("table", "distribute", table, "--url", self.url("shop"), *self.nodes(nodes), "--shards", shards,
-                "--hold", hold, *PATIENT, *YES, *(word for name in accepted for word in ("--accept", name)))
+                "--grace-period", hold, *PATIENT, *YES, *(word for name in accepted for word in ("--accept", name)))
 
     @staticmethod
     def undistribute(table, hold="0s"):
-        return ("table", "undistribute", table, "--hold", hold, *PATIENT, *YES)
+        return ("table", "undistribute", table, "--grace-period", hold, *PATIENT, *YES)
 
     def is_front(self, table):
         return bool(self.ask(IS_FRONT[self.kind].format(table)))

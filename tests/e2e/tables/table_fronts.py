@@ -28,14 +28,14 @@ def start_fronts(case, stack):
 
 
 def front(gateway, name):
-    return "--front", f"{name}={admin_url(gateway, name)}"
+    return "--router", f"{name}={admin_url(gateway, name)}"
 
 
 def an_update_runs_once(case, gateway):
     update = ("table", "exec", "users", "--do", "UPDATE {shard} SET n = n + 1",
               "--undo", "UPDATE {shard} SET n = n - 1")
     case.drover.must(*update, *YES, wanted=REFUSED, says="--on-routers never")
-    case.drover.must(*update, "--on-fronts", "never", *YES)
+    case.drover.must(*update, "--on-routers", "never", *YES)
     must(ask(gateway, "f1", "SELECT DISTINCT n FROM users") == [("1",)], "the rows were not updated once")
 
 

@@ -143,7 +143,7 @@ class Case:
         return self
 
     def rebalance_args(self, *more, add=(), remove=(), hold="0s"):
-        args = ["table", "rebalance", self.TABLE, "--hold", hold, "--yes", "--quiet", *more]
+        args = ["table", "rebalance", self.TABLE, "--grace-period", hold, "--yes", "--quiet", *more]
         for n in add:
             args += ["--add", self.nodes.all[n - 1].option]
         for n in remove:

@@ -13,7 +13,7 @@ from table_standby import Pair
 from table_steps import ADD_AGE, YES, dead, fails, kill_at, leave_held
 from harness import IS_LONG, REFUSED, ROLLED_BACK, must
 
-DROP_AGE = (*ADD_AGE[:3], "--do", ADD_AGE[6], "--undo", ADD_AGE[4], "--on-fronts", "first", *YES)
+DROP_AGE = (*ADD_AGE[:3], "--do", ADD_AGE[6], "--undo", ADD_AGE[4], "--on-routers", "first", *YES)
 FAILOVER = ("table", "node", "failover", Pair.name, *YES)
 
 
@@ -71,7 +71,7 @@ def ask(gateway, database, query):
 
 
 def create_with_fronts(case, gateway):
-    fronts = [word for name in ("f1", "f2") for word in ("--front", f"{name}={admin_url(gateway, name)}")]
+    fronts = [word for name in ("f1", "f2") for word in ("--router", f"{name}={admin_url(gateway, name)}")]
     case.drover.must(*case.create_args(3, 2, (1, 2), *fronts), wanted=REFUSED)
     ask(gateway, "f2", "CREATE TABLE users (id INT)")
     case.drover.must(*case.create_args(3, 1, (1, 2), *fronts), wanted=ROLLED_BACK)
@@ -140,7 +140,7 @@ def replace_a_front(case, gateway, pair):
         case.drover.must("table", "node", "down", pair.name, *YES)
     case.drover.must("table", "node", "up", pair.name, *YES)
     case.drover.must("table", "node", "down", "f2", *YES)  # so that it misses the next move
-    replace = ("--front", admin_url(gateway, "f3"), "--remove", "f1", "--remove", pair.name)
+    replace = ("--router", admin_url(gateway, "f3"), "--remove", "f1", "--remove", pair.name)
     op = kill_at(case, "fleet.cutover.switched", *case.rebalance_args(*replace))
     must(case.settle(op) == "done", "the move was not resumed")
     case.drover.must("table", "node", "up", "f2", *YES)
@@ -158,7 +158,7 @@ def live_with_fronts(case):
             rows = sorted(int(row[0]) for row in ask(gateway, name, "SELECT id FROM users WHERE age = 7"))
             must(rows == sorted(keys), f"{name} has other rows")
         case.check_healthy()
-        case.drover.must("table", "drop", "users", "--hold", "0s", *YES)
+        case.drover.must("table", "drop", "users", "--grace-period", "0s", *YES)
         servers = "mysql.servers" if case.kind == "mariadb" else "pg_foreign_server"
         for name in ("f1", "f2", "f3"):
             ask(gateway, name, "CREATE TABLE users (id INT)")

@@ -9,7 +9,7 @@ from table_manticore_lib import TROUBLE
 from table_lib import names
 from harness import BLOCKED, DONE, REFUSED, ROLLED_BACK, must
 
-NO_LOCK = ("--fence-ms", 10)
+NO_LOCK = ("--write-pause-ms", 10)
 LOOKS = 40  # questions to a node that show that drover is waiting there
 
 
@@ -31,7 +31,7 @@ def too_large_for_the_fence(case, rows, fence_ms):
     case.create(3, 2).fill(rows)
     if rows:
         case.write()
-    case.drover.must(*case.rebalance_args("--fence-ms", fence_ms, remove=(3,)))
+    case.drover.must(*case.rebalance_args("--write-pause-ms", fence_ms, remove=(3,)))
     must(len(case.node(1).clusters()) > 1, "a shard was locked")
     case.check_all()
 
@@ -115,7 +115,7 @@ def one_cluster_per_new_set(case):
     """Shards that go to one set of nodes enter its cluster together, so even large ones need only one."""
     case.create(12, 2).fill().write()
     case.drover.must(*case.rebalance_args("--dry-run", add=(4,)), says="size: ")
-    case.drover.must(*case.rebalance_args(*NO_LOCK, "--rehearse", add=(4,)))
+    case.drover.must(*case.rebalance_args(*NO_LOCK, "--trial", add=(4,)))
     case.drover.must(*case.rebalance_args(*NO_LOCK, add=(4,)))
     sets = [frozenset(c["members"]) for c in case.node(4).clusters().values()]
     must(len(sets) == len(set(sets)) < case.holds(4), f"{len(sets)} clusters for {len(set(sets))} sets of nodes")

@@ -56,7 +56,7 @@ def give_up_a_dead_node(case, rf):
     finally:
         case.nodes.all[3].come_back()
     finished(case, skip=(4,))
-    case.drover.must("cleanup", "--clusters", "--yes")
+    case.drover.must("cleanup", "--leftovers", "--yes")
     case.check_nodes()
     case.check_healthy()
 
@@ -118,7 +118,7 @@ def stop(case, is_now):
     before = layout(case)
     run = case.drover.start(*case.rebalance_args(*SLOW, add=(4,)))
     case.until(lambda: case.drover.last_op() == 2 and copying(case, 2))
-    case.drover.must("stop", 2, *(("--now", "--yes") if is_now else ()))
+    case.drover.must("stop", 2, *(("--rollback", "--yes") if is_now else ()))
     code, out = case.drover.finish(run)
     must(code in (EARLY, ROLLED_BACK), f"exit {code}: {out[-300:]}")
     if not is_now:
@@ -180,7 +180,7 @@ def roll_back_in_part(case):
     case.drover.must("pause", 2)
     first = next(s["id"] for s in case.drover.steps(2) if s["verb"] == "cutover")
     switched = layout(case)
-    case.drover.must("rollback", 2, "--to", first, "--yes", "--quiet", wanted=rolled_in_part(case))
+    case.drover.must("rollback", 2, "--to-step", first, "--yes", "--quiet", wanted=rolled_in_part(case))
     must(case.drover.finish(run)[0] == EARLY, "the paused run does not end as stopped")
     half = layout(case)
     must(half != switched, "nothing was taken back")

@@ -35,7 +35,8 @@ def lose_power(case, top, stack):
     stack.callback(gateway.stop)
     pair = Pair(case, stack)
     url = pair.url(pair.primary, pair.standby).partition("?")[0]
-    case.drover.must(*case.create_args(4, 1, (1,), "--node", f"{pair.name}={url}", "--front", admin_url(gateway, "f1")))
+    case.drover.must(*case.create_args(4, 1, (1,), "--node", f"{pair.name}={url}",
+                                       "--router", admin_url(gateway, "f1")))
     apps = [start(number) for number in (1, 2, 3, 4)]
     let_work(case, apps, 20)
     ip(f"rule add pref 10 ipproto tcp sport {pair.primary.port} blackhole")

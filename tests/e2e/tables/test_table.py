@@ -106,7 +106,7 @@ def undo_a_creation(case):
 
 def drop_and_undo(case):
     case.create(4, 2).fill(200)
-    run = case.drover.start("table", "drop", case.TABLE, "--hold", "1h", "--yes", "--quiet")
+    run = case.drover.start("table", "drop", case.TABLE, "--grace-period", "1h", "--yes", "--quiet")
     until_held(case, 2)
     shard = case.drover.table(case.TABLE)["shards"][0]
     must(shard["table"] not in case.nodes.by_name(shard["holders"][0]).tables(), "it is still in use")
@@ -114,7 +114,7 @@ def drop_and_undo(case):
     case.drover.finish(run)
     must(case.settle(2) == "rolled back", "not rolled back")
     case.check_all()
-    case.drover.must("table", "drop", case.TABLE, "--hold", "0s", "--yes", "--quiet")
+    case.drover.must("table", "drop", case.TABLE, "--grace-period", "0s", "--yes", "--quiet")
     must(case.drover.tables() == {}, "the table is in the catalog")
     case.check_nodes()
     case.drover.must("rollback", 3, "--yes", "--quiet", wanted=REFUSED)
@@ -126,16 +126,16 @@ def drop_and_undo(case):
 # --- rehearsal, daemon ---------------------------------------------------------------------------
 
 def rehearse(case):
-    code, out = case.drover.run(*case.create_args(4, 2, (1, 2, 3), "--rehearse"))
+    code, out = case.drover.run(*case.create_args(4, 2, (1, 2, 3), "--trial"))
     must(code == DONE, f"the rehearsal of a creation: exit {code}: {out[-500:]}")
     case.check_nodes()
     case.create(4, 2).fill(300)
     before = layout(case)
-    code, out = case.drover.run(*case.rebalance_args("--rehearse", add=(4,)))
+    code, out = case.drover.run(*case.rebalance_args("--trial", add=(4,)))
     must(code == DONE, f"the rehearsal of a rebalance: exit {code}: {out[-500:]}")
     must(layout(case) == before, "the map is not as before")
     case.check_all()
-    case.drover.must("table", "drop", case.TABLE, "--rehearse", "--yes", "--quiet")
+    case.drover.must("table", "drop", case.TABLE, "--trial", "--yes", "--quiet")
     case.check_all()
 
 

@@ -160,10 +160,10 @@ def a_lost_front_is_restored_from_an_old_dump(site):
     for change in ("RENAME mail TO email", "DROP fax, ADD age INT NOT NULL DEFAULT 7, ALTER v TYPE BIGINT"):
         site.drover.must("table", "exec", "users", "--do", "ALTER TABLE {shard} " + change,
                          "--undo", "ALTER TABLE {shard} ADD unused INT", *YES)
-    site.drover.must("table", "rebalance", "users", "--remove", "n1", "--hold", "0s", *PATIENT, *YES)
+    site.drover.must("table", "rebalance", "users", "--remove", "n1", "--grace-period", "0s", *PATIENT, *YES)
     left = site.ask("SELECT tablename FROM pg_tables WHERE schemaname = 'public'", database="n1")
     must(not left, f"the removed node keeps {left}")
-    site.drover.must("table", "reshard", "users", "--shards", 3, "--hold", "0s", *PATIENT, *YES)
+    site.drover.must("table", "reshard", "users", "--shards", 3, "--grace-period", "0s", *PATIENT, *YES)
     for url, code, number in ((site.url("shop"), 0, "31"), (site.owner_url("shop"), 1, "32")):
         rows = site.rows()
         site.renew("shop")
@@ -202,7 +202,7 @@ def the_owner_dumps_and_grants_throughout(site):
     restore(dump, site.url("shop"), "--clean", "--if-exists")
     site.bring_up()
     must(site.insert(1) == ("26", "26"), "numbers are repeated")
-    site.drover.must("table", "hold", "users", "--for", "0s", *YES)
+    site.drover.must("table", "grace-period", "users", "--for", "0s", *YES)
     site.drover.must("run", op, *YES)
     check()
     op = kill_at(site, "fleet.plain.swap", *site.undistribute("users"))

@@ -129,10 +129,10 @@ def an_open_transaction_delays_the_switch(site):
 def rehearsals_change_nothing(site):
     base = make_users(site)
     Writer(site, 1)
-    site.drover.must(*site.distribute("users"), "--rehearse")
+    site.drover.must(*site.distribute("users"), "--trial")
     site.check_tidy()
     site.drover.must(*site.distribute("users"))
-    site.drover.must(*site.undistribute("users"), "--rehearse")
+    site.drover.must(*site.undistribute("users"), "--trial")
     must(site.is_front("users"), "the rehearsal gathered it")
     check_writers(site, base)
 
@@ -248,7 +248,7 @@ def a_table_in_a_schema_keeps_its_shape(site):
     shard = site.drover.tables()[name]["shards"][0]["table"]
     wanted = {"postgres": "Linez_0b884fe8_s0", "mariadb": "Linez_989f3516_s0"}[site.kind]
     must(shard == wanted, f"the shard is called {shard}")
-    site.drover.must("table", "reshard", name, "--shards", 2, "--hold", "0s", *PATIENT, *YES)
+    site.drover.must("table", "reshard", name, "--shards", 2, "--grace-period", "0s", *PATIENT, *YES)
     site.drover.must(*site.undistribute(f"other.{name}"), wanted=NOT_FOUND)
     site.drover.must(*site.undistribute(table))
     after = definition(site, quoted), sorted(site.ask(f"SELECT * FROM {quoted}"))
@@ -264,7 +264,7 @@ def create_users(site, *options):
 
 
 def a_created_table_is_gathered(site):
-    create_users(site, "--rf", 1, "--front", site.url("shop"))
+    create_users(site, "--rf", 1, "--router", site.url("shop"))
     site.ask("GRANT SELECT, INSERT, UPDATE, DELETE ON users TO drover")
     Writer(site, 1)
     check_writers(site, {})

@@ -40,7 +40,7 @@ def another_folder_cleans_nothing(case):
     op = leave_held(case, "table", "drop", "users", *YES)
     case.nodes.all[0].ask("UPDATE drover_shards SET created_at = 0")
     for drover in (other, case.drover):
-        must(drover.json("cleanup", "--clusters")["resources_cleaned"] == 0, "it cleaned something")
+        must(drover.json("cleanup", "--leftovers")["resources_cleaned"] == 0, "it cleaned something")
     case.drover.must("rollback", op, *YES)
     case.check_rows()
     op = leave_held(case, "table", "drop", "users", *YES)
@@ -72,11 +72,11 @@ def one_database_under_two_urls_loses_nothing(case):
     alias = "alias=" + (node.url.replace("/n1.db", "/./n1.db") if case.kind == "sqlite" else node.url + "0")
     case.drover.must(*case.create_args(1, 1, (), "--node", alias, table="orders"))
     node.ask("UPDATE drover_shards SET created_at = 0")
-    must(case.drover.json("cleanup", "--clusters")["resources_cleaned"] == 0, "it cleaned something")
+    must(case.drover.json("cleanup", "--leftovers")["resources_cleaned"] == 0, "it cleaned something")
     case.check_healthy()
     case.drover.must(*case.rebalance_args("--add", alias, remove=(1,)), wanted=(REFUSED, ROLLED_BACK))
     case.drover.must(*case.rebalance_args("--add", alias))  # it gets no shard
-    case.drover.must("cleanup", "--clusters")
+    case.drover.must("cleanup", "--leftovers")
     case.drover.must(*case.rebalance_args("--remove", "alias"))
     case.check_rows()
 
@@ -117,7 +117,7 @@ def peers_share_their_tables(case):
     shutil.copytree(case.drover.data, copy.data)
     with contextlib.ExitStack() as stack:
         start(copy, 1)
-        copy.must("table", "drop", "users", "--hold", "0s", *YES, wanted=INPUT_OR_REFUSED, says="table adopt")
+        copy.must("table", "drop", "users", "--grace-period", "0s", *YES, wanted=INPUT_OR_REFUSED, says="table adopt")
     with contextlib.ExitStack() as stack:
         start(second, 2, "--join", start(case.drover, 1).url)
         case.until(second.tables, 120, pause=0.1)
@@ -125,7 +125,7 @@ def peers_share_their_tables(case):
         case.until(lambda: case.drover.table("users")["state"] == "ready", 120)
         case.drover.must(*case.rebalance_args(remove=(2,)))
         case.check_all()
-        leave_held(case, "table", "drop", "users", "--hold", "1h", *YES)
+        leave_held(case, "table", "drop", "users", "--grace-period", "1h", *YES)
         case.until(lambda: "warning locked_tables" in second.must("health"), 120, pause=0.1)
 
 
@@ -321,14 +321,14 @@ def a_stopped_move_is_reported_and_kept(case):
 
 def a_hold_is_prolonged_and_ended(case):
     case.create(2, 1, (1,)).fill(20)
-    case.drover.must("table", "hold", "users", "--for", "1h", *YES, wanted=REFUSED)
+    case.drover.must("table", "grace-period", "users", "--for", "1h", *YES, wanted=REFUSED)
     op = leave_held(case, *case.rebalance_args(add=(2,), hold="1h"))
     daemon = Daemon(case)
     try:
-        case.drover.must("table", "hold", "users", "--for", "3d", "--server", daemon.url, *YES)
+        case.drover.must("table", "grace-period", "users", "--for", "3d", "--server", daemon.url, *YES)
         until = drover_table.http_map(daemon.url, "users")()["options"]["hold"]["until"]
         must(until / 1000 > time.time() + 2 * 86400, "the hold was not prolonged")
-        case.drover.must("table", "hold", "users", "--for", "0s", *YES)
+        case.drover.must("table", "grace-period", "users", "--for", "0s", *YES)
         case.until(lambda: case.drover.status(op) == "done", 120)
     finally:
         daemon.stop()

@@ -33,12 +33,13 @@ LANES = 2  # sets of nodes that cases are run on side by side
 LONG = {f"{name} rf {rf}" for name, rfs in {
     "drop and undo": (3,), "roll back after the switch": (3,), "add a node": (3,), "remove a node": (3,),
     "there and back again": (1,), "a creation that fails": (1,), "pause and resume": (1,), "stop": (2,),
-    "stop --now": (1,), "roll back before the switch": (1,), "the new node killed": (2,), "an old node killed": (1,),
+    "stop --rollback": (1,), "roll back before the switch": (1,), "the new node killed": (2,),
+    "an old node killed": (1,),
     "a node killed in a rollback": (1,), "give up a dead node": (3,)}.items() for rf in rfs} | {"long join"}
 LONG |= {"make rf 1", "make rf 2", "rehearse rf 3", "drop and undo rf 1",
          "drover killed rf 1", "the new node killed rf 1", "remove a node rf 2", *table_manticore_care.LONG}
-# Other cases take the same path: "stop --now" is a rollback, and a pause does not depend on the store.
-LONG |= {"stop --now rf 2", "pause and resume rf 2"}
+# Other cases take the same path: "stop --rollback" is a rollback, and a pause does not depend on the store.
+LONG |= {"stop --rollback rf 2", "pause and resume rf 2"}
 # These need the hooks or the statement log of the stand-in.
 STANDIN_ONLY = ("a creation that", "pause and resume", "a node killed in a rollback", "unfit nodes", "long join",
                 "source ", "cluster taken", "node still catching up", *table_manticore_transfer.STANDIN_ONLY)
@@ -107,18 +108,18 @@ def two_tables(case):
     case.drover.must(*case.rebalance_args(remove=(3,)))
     case.one_cluster_per_set()
     case.check_while_writing()
-    case.drover.must("table", "drop", "other", "--hold", "0s", "--yes", "--quiet")
+    case.drover.must("table", "drop", "other", "--grace-period", "0s", "--yes", "--quiet")
     case.written_more()
     case.check_all()
 
 
 def rehearse(case, rf):
     """The undo of each step restores the state before it."""
-    case.drover.must(*case.create_args(2, rf, (1, 2, 3), "--rehearse"))
+    case.drover.must(*case.create_args(2, rf, (1, 2, 3), "--trial"))
     case.check_all()
     case.create(2, rf).fill()
-    case.drover.must(*case.rebalance_args("--rehearse", add=(4,), remove=(1,)))
-    case.drover.must(*case.drop_args("--rehearse"))
+    case.drover.must(*case.rebalance_args("--trial", add=(4,), remove=(1,)))
+    case.drover.must(*case.drop_args("--trial"))
     case.check_all()
 
 
@@ -145,11 +146,11 @@ def unusual_name(case, name, rf):
     args[args.index("--columns") + 1] += ", `order` int"
     case.drover.must(*args)
     case.node(1).ask(f"INSERT INTO `{name}` (id, v) VALUES (7, 'seven')")
-    case.drover.must("table", "rebalance", name, "--add", case.node(3).option, "--remove", "n1", "--hold", "0s",
+    case.drover.must("table", "rebalance", name, "--add", case.node(3).option, "--remove", "n1", "--grace-period", "0s",
                      "--yes", "--quiet")
     must(case.node(3).rows(f"`{name}`") == {7: "seven"}, "the row did not move")
     case.drover.must("health")
-    case.drover.must("table", "drop", name, "--hold", "0s", "--yes", "--quiet")
+    case.drover.must("table", "drop", name, "--grace-period", "0s", "--yes", "--quiet")
     case.check_all()
 
 
@@ -279,7 +280,7 @@ def give_up_a_node_that_is_back(case, rf):
 def clean_node(case, number=4):
     """Its leftovers are on record, and go when it is back and has found its clusters."""
     def is_clean():
-        case.drover.run("cleanup", "--clusters", "--yes")
+        case.drover.run("cleanup", "--leftovers", "--yes")
         node = case.node(number)
         return not (node.tables() or node.tables(True) or node.clusters())
     case.until(is_clean)
@@ -309,7 +310,7 @@ def what_health_sees(case):
     holder.ask(f"CREATE CLUSTER {left} '{left}' as path")
     orphans = case.drover.findings("orphaned_resources")
     must(("cluster", left) in [(o["kind"], o["name"]) for o in orphans], f"a cluster of no move: {orphans}")
-    case.drover.run("cleanup", "--clusters", "--yes")
+    case.drover.run("cleanup", "--leftovers", "--yes")
     must(left in holder.clusters(), "a cluster was removed because of its name")
     holder.ask(f"DELETE CLUSTER {left}")
     code, out = case.drover.run(*case.rebalance_args("--give-up", "1s", add=(4,), remove=(holder.number,)))
@@ -378,7 +379,7 @@ def pause_and_resume(case, rf):
 
 def stop(case, rf, is_now):
     run, before = begin_slowly(case, rf, join=HELD_JOIN)
-    ask_during_the_join(case, "stop", 2, *(("--now", "--yes") if is_now else ()))
+    ask_during_the_join(case, "stop", 2, *(("--rollback", "--yes") if is_now else ()))
     code, out = case.drover.finish(run)
     must(code in (EARLY, ROLLED_BACK), f"exit {code}: {out[-300:]}")
     if not is_now:
@@ -406,7 +407,7 @@ def roll_back_after_the_switch(case, rf):
     must(case.layout() != before, "nothing was switched")
     case.written_more(60)
     clusters = [sorted(node.clusters()) for node in case.nodes.all]
-    case.drover.run("cleanup", "--clusters", "--yes")  # a cluster that a move is using is no leftover
+    case.drover.run("cleanup", "--leftovers", "--yes")  # a cluster that a move is using is no leftover
     must([sorted(node.clusters()) for node in case.nodes.all] == clusters, "a cluster in use was cleaned up")
     case.drover.must("rollback", 2, "--yes", "--quiet")
     case.drover.finish(run)
@@ -571,7 +572,7 @@ def cases():
         out[f"a creation that fails rf {rf}"] = lambda c, rf=rf: creation_that_fails(c, rf)
         out[f"pause and resume rf {rf}"] = lambda c, rf=rf: pause_and_resume(c, rf)
         out[f"stop rf {rf}"] = lambda c, rf=rf: stop(c, rf, False)
-        out[f"stop --now rf {rf}"] = lambda c, rf=rf: stop(c, rf, True)
+        out[f"stop --rollback rf {rf}"] = lambda c, rf=rf: stop(c, rf, True)
         out[f"roll back before the switch rf {rf}"] = lambda c, rf=rf: roll_back_before_the_switch(c, rf)
         out[f"drover killed rf {rf}"] = lambda c, rf=rf: drover_killed(c, rf)
         out[f"the new node killed rf {rf}"] = lambda c, rf=rf: node_killed(c, rf, 4)

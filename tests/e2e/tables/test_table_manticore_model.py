@@ -112,7 +112,7 @@ class Life:
     def move_args(self, hold):
         members = self.members()
         [free] = [node for node in self.case.nodes.all if node not in members]
-        return self.case.rebalance_args("--fence-ms", self.random.choice((10, 2000)), add=(free.number,),
+        return self.case.rebalance_args("--write-pause-ms", self.random.choice((10, 2000)), add=(free.number,),
                                         remove=(self.random.choice(members).number,), hold=hold)
 
     def change_args(self):
@@ -146,7 +146,7 @@ class Life:
         self.roll_back(self.move_args("1h"))
 
     def change_rolled_back(self):
-        self.roll_back([*self.change_args(), "--hold", "1h"])
+        self.roll_back([*self.change_args(), "--grace-period", "1h"])
 
 
 EVENTS = (Life.restart, Life.crash, Life.failed_rejoin, Life.outage, Life.move, Life.change, Life.move_rolled_back,

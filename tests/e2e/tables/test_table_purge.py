@@ -124,14 +124,14 @@ def the_rows_of_one_shard_follow_it(case):
         case.check_rows()
     if case.kind == "sqlite":  # which cannot be gathered
         op = purge_first_shard(case)
-        case.drover.must("table", "drop", "users", "--hold", "0s", *YES)
+        case.drover.must("table", "drop", "users", "--grace-period", "0s", *YES)
         case.create(1, 1, numbers=(1,))
         must(case.drover.run("rollback", op, *YES)[0] != 0, "the rows went into another table of that name")
         return
     ops, home = [purge_first_shard(case)], case.nodes.all[0].url
     case.drover.must(*purge())
     ops.append(case.drover.last_op())
-    case.drover.must("table", "undistribute", "users", "--url", home, "--hold", "0s", *YES)
+    case.drover.must("table", "undistribute", "users", "--url", home, "--grace-period", "0s", *YES)
     for op in ops:
         case.drover.must("rollback", op, "--url", home, *YES)
     case.drover.must(*purge("--url", home))
@@ -154,12 +154,12 @@ def without_counts_one_shard_with_a_row_that_stays_is_enough(case):
 
 def an_age_is_read_on_every_shard(case):
     case.create(3, 2).fill(300)
-    age = "--older-than", "30d", "--field", "id"
+    age = "--older-than", "30d", "--column", "id"
     case.drover.must(*purge(*age), wanted=REFUSED)
-    plan = case.drover.json(*purge(*age, "--field-type", "seconds", "--dry-run"))
+    plan = case.drover.json(*purge(*age, "--column-type", "seconds", "--dry-run"))
     must(plan["oldest_overdue"] == "1970-01-01T00:00:01.000Z", plan)
-    must(case.drover.json(*purge("--older-than", "199y", *age[2:], "--field-type", "seconds"))["nothing_due"], "due")
-    case.drover.must(*purge(*age, "--field-type", "seconds"))
+    must(case.drover.json(*purge("--older-than", "199y", *age[2:], "--column-type", "seconds"))["nothing_due"], "due")
+    case.drover.must(*purge(*age, "--column-type", "seconds"))
     check_purged(case)
 
 

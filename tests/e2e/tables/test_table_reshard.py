@@ -31,7 +31,7 @@ IN_SWITCH = ("fleet.switch.fenced", "fleet.switch.followed", "fleet.switch.switc
 
 def reshard(*options, hold="0s"):
     """The fence is long enough for a busy machine."""
-    return ("table", "reshard", "users", "--hold", hold, "--fence-ms", 30000, *options, *YES)
+    return ("table", "reshard", "users", "--grace-period", hold, "--write-pause-ms", 30000, *options, *YES)
 
 
 def must_have(case, shards, rf=1):
@@ -70,7 +70,7 @@ def a_rollback_keeps_new_rows(case):
     case.create(2, 2).fill(300).write(pause=0.01)
     op = leave_held(case, *reshard("--shards", 3, "--rf", 1, hold="1h"))
     must_have(case, 3)
-    must(case.drover.json("cleanup", "--clusters")["resources_cleaned"] == 0, "the clean-up took something")
+    must(case.drover.json("cleanup", "--leftovers")["resources_cleaned"] == 0, "the clean-up took something")
     case.check_rows_while_writing()
     for point in IN_SWITCH[:3] if IS_LONG else IN_SWITCH[2:3]:
         kill_at(case, point, "rollback", op, *YES)
@@ -162,7 +162,7 @@ def the_table_stays_manageable(case):
     case.create(2, 1, (1, 2)).fill(50)
     case.drover.must("table", "exec", "users", "--do", index[0], "--undo", index[1], *YES)
     case.drover.must(*reshard("--shards", 3, "--dry-run"))
-    case.drover.must(*reshard("--shards", 3, "--rehearse"))
+    case.drover.must(*reshard("--shards", 3, "--trial"))
     case.drover.must(*reshard("--shards", 2))
     must(must_have(case, 2)["version"] == 3, "a reshard to the same numbers changed the map")
     case.drover.must(*reshard("--rf", 3), wanted=REFUSED, says="--add")
@@ -177,7 +177,7 @@ def the_table_stays_manageable(case):
     case.drover.must(*case.create_args(2, 1, (1, 2), "--if-not-exists"))
     must(case.drover.table("users") == before, "create --if-not-exists changed the table")
     case.check_all()
-    case.drover.must("table", "drop", "users", "--hold", "0s", *YES)
+    case.drover.must("table", "drop", "users", "--grace-period", "0s", *YES)
     case.check_nodes()
 
 
@@ -245,13 +245,13 @@ def banking(case):
 
 def create_fronted(case, columns, shards):
     nodes = (word for node in case.nodes.all[:2] for word in ("--node", node.option))
-    case.drover.must("table", "create", "users", "--columns", columns, "--shards", shards, "--rf", 1, "--front",
+    case.drover.must("table", "create", "users", "--columns", columns, "--shards", shards, "--rf", 1, "--router",
                      admin_url(case.gateway, "f1"), *nodes, *YES)
 
 
 def drop_fronted(case):
     case.check_nodes()
-    case.drover.must("table", "drop", "users", "--hold", "0s", *YES)
+    case.drover.must("table", "drop", "users", "--grace-period", "0s", *YES)
 
 
 def writers_get_no_error(case):

@@ -58,7 +58,7 @@ class Shop(Site):
         must(rows == wanted, f"{rows} instead of {wanted}")
 
     def change(self, verb, *options):
-        self.drover.must("table", verb, "bills", *options, "--hold", "0s", *PATIENT, *YES)
+        self.drover.must("table", verb, "bills", *options, "--grace-period", "0s", *PATIENT, *YES)
         self.write()
 
     def check_closed(self, database):

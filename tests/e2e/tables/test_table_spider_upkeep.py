@@ -41,9 +41,9 @@ def an_unprotected_front_is_reported(shop):
 def the_links_need_not_be_readable(shop):
     shop.ask(f"CREATE USER modest IDENTIFIED BY '{shop.server.password}'", "GRANT FEDERATED ADMIN ON *.* TO modest",
              "GRANT SELECT ON mysql.servers TO modest", "GRANT ALL ON shop.* TO modest", "TRUNCATE drover.twin")
-    shop.drover.must("table", "drop", "bills", "--hold", "0s", *YES)
+    shop.drover.must("table", "drop", "bills", "--grace-period", "0s", *YES)
     shop.drover.must("table", "create", "bills", "--columns", "id BIGINT AUTO_INCREMENT PRIMARY KEY, v INT",
-                     "--shards", 2, "--rf", 1, *shop.nodes(), "--front", shop.url("shop").replace("root", "modest"),
+                     "--shards", 2, "--rf", 1, *shop.nodes(), "--router", shop.url("shop").replace("root", "modest"),
                      *YES)
     shop.last_number = 0
     shop.write()
@@ -63,7 +63,7 @@ def no_timer_runs_while_triggers_are_parsed(shop):
              "CREATE TRIGGER own AFTER DELETE ON notes FOR EACH ROW SET @gone = OLD.id",
              "SET GLOBAL log_output = 'TABLE', general_log = 1")
     shop.drover.must(*shop.distribute("notes", "trigger:own"))
-    shop.drover.must("table", "rebalance", "notes", "--remove", "n1", "--hold", "0s", *PATIENT, *YES)
+    shop.drover.must("table", "rebalance", "notes", "--remove", "n1", "--grace-period", "0s", *PATIENT, *YES)
     log = [row[0] for row in shop.ask("SET GLOBAL general_log = 0", "SELECT argument FROM mysql.general_log")]
     must(any("RENAME TABLE" in line for line in log), "nothing was logged")
     for at, line in enumerate(log):

@@ -25,7 +25,7 @@ class Lake:
 
     def job(self, table, where):
         return ("sql", "purge", "--url", self.site.url, "--table", table, "--where", where, "--allow-scan", "--yes",
-                "--whole-table", "--tier-to", self.place)
+                "--allow-all", "--tier-to", self.place)
 
     def purge(self, table, where, *options, batch=100, **how):
         self.run(*self.job(table, where), "--batch-max", batch, *options, **how)

@@ -105,9 +105,9 @@ def case_secret_and_database_come_three_ways():
         "by --secret-file before $DROVER_SECRET": (["--secret-file", path], {"secret": "wrong"}),
         "as SECRET before $DROVER_SECRET": ([SECRET], {"secret": "wrong"}),
         "by $DROVER_SECRET": ([], {}),
-        "database by --database": (["--database", w.db.url], {"url": False}),
-        "--database before the environment":
-            ([f"--database={w.db.url}"], {"url": f"mysql://nobody@{REFUSED}/none"}),
+        "database by --url": (["--url", w.db.url], {"url": False}),
+        "--url before the environment":
+            ([f"--url={w.db.url}"], {"url": f"mysql://nobody@{REFUSED}/none"}),
     }
     for uid, (what, (args, how)) in enumerate(ways.items(), 1):
         w.old([uid], node=0)
@@ -118,7 +118,7 @@ def case_secret_and_database_come_three_ways():
 def case_secret_and_password_leave_the_process_list():
     w.old(range(1, 9), node=0)
     w.nodes.tell(0, held=True, slow_ms=100)
-    p = begin("--database", w.db.url, "--per-node", 1, SECRET, secret=None, url=False)
+    p = begin("--url", w.db.url, "--per-node", 1, SECRET, secret=None, url=False)
     wait_for("a request", lambda: w.requests() > 0)
     truth("neither stands in the process list", hidden(p, SECRET, w.db.password, w.db.password_url))
     truth("it still runs", p.poll() is None)
@@ -365,7 +365,7 @@ def case_unreachable_database_is_one_clear_line():
     errors = [line for line in e.lines() if line["severity"] == "ERROR"]
     truth("one line, with the place", len(errors) == 1 and "127.0.0.1" in errors[0]["msg"], e.log)
     truth("without the password", password not in e.log, e.log)
-    e = once("--human_logs", "--database", gone, url=False)
+    e = once("--human_logs", "--url", gone, url=False)
     said = [line for line in e.log.splitlines() if line.startswith("drover: ")]
     truth("for people", e.code == STORE and len(said) == 1 and password not in e.log, e.log)
     for what, url in (("a wrong password", w.db.url.replace(w.db.password_url, password)),

@@ -82,7 +82,7 @@ def test_a_copy_is_filled_again_but_nobody_is_greeted(site):
                *site.trigger("veto", "BEFORE INSERT", "t", "SELECT RAISE(ABORT, 'no') WHERE NEW.id = 3"
                              if site.kind == "sqlite" else "IF NEW.id = 3 THEN RAISE 'no'; END IF")])
     site.forget()
-    purge(site, "t", "id < 4", "--allow-misfits")  # only the rollback's login can get past the veto
+    purge(site, "t", "id < 4", "--allow-rejected")  # only the rollback's login can get past the veto
     with site.privileged():
         assert "fill" in site.drover("rollback", "1", "--dry-run", "--json")
     assert not roll_back(site) and site.numbers("SELECT id FROM t") == [1, 2, 3, 4]

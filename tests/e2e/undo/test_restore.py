@@ -86,15 +86,15 @@ def a_wrong_request_stores_and_writes_nothing(db):
     db.drover("restore", "2", "--yes", code=NOT_FOUND)
     db.drover("restore", "one", "--yes", code=USAGE)
     db.drover("restore", "1", "--key", "3", code=REFUSED)
-    db.drover("archive", "restore", "1", "--yes", "--key", "3", "--to", "1", code=USAGE)
+    db.drover("restore", "1", "--yes", "--key", "3", "--to-step", "1", code=USAGE)
     db.drover("status", "2", code=NOT_FOUND)
     assert len(db.rows("asked")) == 10
 
-    assert answer(db, "archive", "restore", "1", "--yes", "--key", "3")["kind"] == "archive.restore"
+    assert answer(db, "restore", "1", "--yes", "--key", "3")["kind"] == "archive.restore"
     for command in ("rollback", "2"), ("restore", "2"):
         db.drover(*command, "--yes", code=REFUSED)
     assert len(db.rows("asked")) == 11
-    assert answer(db, "archive", "restore", "1", "--yes")["status"] == "rolled back"
+    assert answer(db, "rollback", "1", "--yes")["status"] == "rolled back"
     db.drover("archive", "expire", "1", "--yes")
     db.drover("restore", "1", "--yes", code=REFUSED)
 
@@ -259,7 +259,7 @@ def a_dropped_table_of_a_sharded_tenant_is_created_again(site):
                 for shard in sorted(pathlib.Path(db.folder).glob("s?.db"))]
 
     whole = dump()
-    erased = answer(db, "tenant", "drop", "--store", f"sqlite:{db.folder}/cluster.db", "--database", "acme",
+    erased = answer(db, "tenant", "drop", "--url", f"sqlite:{db.folder}/cluster.db", "--database", "acme",
                     "--drop-when-empty", "--yes")["items"]["done"]
     orders = restore(db, "--table", "acme.orders", "--filter", '{"id": {"le": 30}}')[0]
     other = new_file(site, "tenant")

@@ -34,7 +34,7 @@ expect_json 0 "all rows come back" "$(counts 300 0 0 0)" -- "$drover" rollback 1
 expect_json 0 "a repeat needs no --yes while nothing is missing" "$(counts 300 0 0 0)" -- "$drover" rollback 1
 sql "DELETE FROM t WHERE id <= 20"
 expect_error 3 "but writing needs it" REFUSED --yes -- "$drover" rollback 1
-expect_json 0 "stop --now does not repeat a rollback" '.status == "rolled back"' -- "$drover" stop 1 --now --yes
+expect_json 0 "stop --rollback does not repeat a rollback" '.status == "rolled back"' -- "$drover" stop 1 --rollback --yes
 expect_json 0 "a dry run finds what is missing" '.items.missing == 20 and .complete' -- "$drover" rollback 1 --dry-run
 same "and none of these has written" "$(rows)" 380
 expect_json 0 "a repeat puts it back" "$(counts 300 0 0 0)" -- "$drover" rollback 1 --yes
@@ -175,9 +175,9 @@ expect_json 0 "a tenant that was dropped again stays dropped" '.items.undone == 
 same "with its tables" "$(rows sqlite_schema)" 0
 
 make_table
-later t 'id <= 40' --dest "sqlite:$top/history.db" --dest-table old
+later t 'id <= 40' --dest "sqlite:$top/history.db" --into old
 back 1
-later t 'id <= 10' --dest "sqlite:$top/history.db" --dest-table old
+later t 'id <= 10' --dest "sqlite:$top/history.db" --into old
 back 1
 same "a later move stays" "$(rows) $(sqlite3 "$top/history.db" 'SELECT count(*) FROM old')" "390 10"
 

@@ -119,7 +119,7 @@ def the_option_also_serves_partitions_deferred_keys_and_restores(db):
 def a_rollback_takes_the_option_later_and_a_kill_leaves_the_triggers_on(db):
     whole = fill_builds(db)
     for form, fault in zip(FORMS, ("store.sql.restore.inserted", "family.changed")):
-        db.purge("builds", "id < 9", "--allow-triggers", "--allow-misfits", *form)
+        db.purge("builds", "id < 9", "--allow-triggers", "--allow-rejected", *form)
         db.drover("rollback", "1", "--yes", code=BLOCKED)
         causes, lines = conflicts(db)
         assert set(causes) == {"altered"} and OWNER_OPTION in lines, lines
@@ -151,8 +151,8 @@ def a_trigger_that_cannot_be_off_is_named_and_dropping_it_works(db):
     for form in FORMS:
         said = db.purge("builds", "id < 9", "--allow-triggers", *form, code=REFUSED)
         assert "give_id" in said and "--allow-rejected" in said and OWNER_OPTION not in said, said
-    assert "undo_untested" in plan(db, "builds", "id < 9", "--allow-triggers", "--allow-misfits")
-    db.purge("builds", "id < 9", "--allow-triggers", "--allow-misfits")
+    assert "undo_untested" in plan(db, "builds", "id < 9", "--allow-triggers", "--allow-rejected")
+    db.purge("builds", "id < 9", "--allow-triggers", "--allow-rejected")
     db.admin("DROP TRIGGER give_id;")
     db.drover("rollback", "1", "--yes")
     assert db.rows("builds") == whole

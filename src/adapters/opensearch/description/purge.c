@@ -95,9 +95,8 @@ static const struct dr_option options[] = {
      .key = "store", .is_required = true, .is_url = true},
     {"index", "NAME", "indices, aliases, data streams or patterns, separated by commas",
      DR_OPT_TEXT, .key = "index", .is_required = true, .shown = 1, .traits = DR_KEY_TARGET},
-    {"table", "NAME", "the same as --index", .type = DR_OPT_ALIAS},
-    {"filter", "QUERY", "the documents to delete, as query DSL, a request, Lucene's syntax or KQL",
-     DR_OPT_QUERY, .key = "filter", .shown = 2, .traits = DR_KEY_SELECTS, .shown_as = "query",
+    {"query", "QUERY", "the documents to delete, as query DSL, a request, Lucene's syntax or KQL",
+     DR_OPT_QUERY, .key = "filter", .shown = 2, .traits = DR_KEY_SELECTS,
      .safe_edit = DR_EDIT_MORE_MEMBERS},
     DR_OPTIONS_OLDER_THAN,
     {"drop-indices", nullptr, "archive and drop the indices that the age covers whole", DR_OPT_FLAG,
@@ -107,11 +106,10 @@ static const struct dr_option options[] = {
     {"open-closed", nullptr,
      "open a closed index for the purge, and close it again unless it is dropped", DR_OPT_FLAG,
      .key = "open_closed", .traits = DR_KEY_SELECTS, .safe_edit = DR_EDIT_TURN_OFF},
-    {"allow-misfits", nullptr, "also take rows that a rollback could not put back", DR_OPT_FLAG,
-     .key = "allow_misfits", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_TURN_OFF,
-     .shown_as = "allow-rejected"},
-    {"whole-collection", nullptr, "allow a selection of every document", DR_OPT_FLAG,
-     .key = "whole_collection", .shown_as = "allow-all"},
+    {"allow-rejected", nullptr, "also take rows that a rollback could not put back", DR_OPT_FLAG,
+     .key = "allow_misfits", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_TURN_OFF},
+    {"allow-all", nullptr, "allow a selection of every document", DR_OPT_FLAG,
+     .key = "whole_collection"},
     DR_OPTIONS_ERASE,
     {},
 };
@@ -120,7 +118,7 @@ static const struct dr_option keys[] = {{.key = "query", .traits = DR_KEY_SELECT
 
 #define EXAMPLES(name)                                                                             \
     "Count old logs:\ndrover " name " purge --url " name                                           \
-    "://search:9200 --index 'logs-*' --older-than 90d --field @timestamp --dry-run\nCount a "      \
+    "://search:9200 --index 'logs-*' --older-than 90d --column @timestamp --dry-run\nCount a "     \
     "tenant's documents:\ndrover " name " purge --url " name                                       \
     "://search:9200 --index users --query '{\"term\": {\"tenant\": 42}}' --dry-run\n"
 
@@ -134,7 +132,7 @@ const struct dr_store_purge dr_opensearch_purge = {
      .survey = survey,
      .resolve = resolve},
     {.summary = "delete an index's documents by query or age",
-     .help = "Builds a purge job and runs it. Needs --query, or --older-than with --field. Every "
+     .help = "Builds a purge job and runs it. Needs --query, or --older-than with --column. Every "
              "field is checked against the mapping (docs/guides/opensearch.md).",
      .options = options,
      .finish = dr_age_need_filter},

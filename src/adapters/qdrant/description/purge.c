@@ -426,8 +426,8 @@ static const struct dr_option options[] = {
     {"filter", "JSON", "the points to delete, as a filter of Qdrant", DR_OPT_JSON, .key = "filter",
      .shown = 2, .traits = DR_KEY_SELECTS, .safe_edit = DR_EDIT_MORE_MEMBERS},
     DR_OPTIONS_OLDER_THAN,
-    {"whole-collection", nullptr, "allow a filter that matches every point", DR_OPT_FLAG,
-     .key = "whole_collection", .shown_as = "allow-all"},
+    {"allow-all", nullptr, "allow a filter that matches every point", DR_OPT_FLAG,
+     .key = "whole_collection"},
     DR_OPTIONS_ERASE,
     {},
 };
@@ -449,7 +449,8 @@ const struct dr_store_purge dr_qdrant_purge = {
     .form =
         {.summary = "delete Qdrant points that match a filter",
          .help =
-             "Builds a qdrant.purge job and runs it. Needs --filter, or --older-than with --field. "
+             "Builds a qdrant.purge job and runs it. Needs --filter, or --older-than with "
+             "--column. "
              "The filter has Qdrant's own form, such as "
              "{\"must\": [{\"key\": \"tenant\", \"match\": {\"value\": \"acme\"}}]}. The API key "
              "is "

@@ -46,8 +46,8 @@ const struct dr_option dr_cli_replay_options[] = {
 };
 
 const struct dr_option dr_cli_settle_options[] = {
-    {"reason", "TEXT", "what was done, or why nothing is needed; do not name the person",
-     DR_OPT_TEXT, .is_required = true, .shown_as = "note"},
+    {"note", "TEXT", "what was done, or why nothing is needed; do not name the person", DR_OPT_TEXT,
+     .is_required = true},
     {},
 };
 
@@ -321,12 +321,12 @@ enum dr_code dr_cli_subject_settle(struct dr_cli *c, int *exit_out, struct dr_er
 {
     DR_AUTO(json) json_t *list = json_array();
     int64_t op_id = 0;
-    if (!dr_args_has(c->args, "reason")) {
+    if (!dr_args_has(c->args, "note")) {
         return dr_fail(err, DR_USAGE, "drover subject settle needs --note TEXT, which says why");
     }
     DR_TRY(dr_cli_id(c, 0, &op_id, err));
     DR_TRY(dr_cli_queue(c, true, err));
-    DR_TRY(dr_erasure_settle(c->queue, op_id, dr_args_text(c->args, "reason", ""), c->who, err));
+    DR_TRY(dr_erasure_settle(c->queue, op_id, dr_args_text(c->args, "note", ""), c->who, err));
     DR_TRY(add_record(c->queue, op_id, list, err));
     return put_list(c, json_incref(list), "", err);
 }

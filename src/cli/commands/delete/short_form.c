@@ -30,7 +30,7 @@ static enum dr_code check_required(const struct dr_cli *c, struct dr_err *err)
     for (const struct dr_option *o = c->command->options; o->name != nullptr; o++) {
         if (o->is_required && !dr_args_has(c->args, o->name)) {
             return dr_fail(err, DR_USAGE, "drover %s needs --%s; see drover help %s",
-                           c->command->name, dr_option_shown(o), c->command->name);
+                           c->command->name, o->name, c->command->name);
         }
     }
     return DR_OK;

@@ -84,7 +84,7 @@ static enum dr_code take_secret(const struct dr_cli *c, struct given *g, struct 
 
 static enum dr_code take_database(const struct dr_cli *c, struct given *g, struct dr_err *err)
 {
-    const char *option = dr_args_text(c->args, "database", nullptr);
+    const char *option = dr_args_text(c->args, "url", nullptr);
     const char *text = option != nullptr ? option : getenv("SYNC_TOKENSERVER__DATABASE_URL");
     if (text == nullptr || text[0] == '\0') {
         return dr_fail(err, DR_USAGE,
@@ -106,6 +106,11 @@ static uint32_t take_u32(const struct dr_args *a, const char *name, uint32_t abs
     return value > UINT32_MAX ? UINT32_MAX : (uint32_t)value;
 }
 
+static bool is_dry_run(const struct dr_args *a)
+{
+    return dr_args_has(a, "dry-run") || dr_args_has(a, "dryrun");
+}
+
 static enum dr_code take_options(const struct dr_args *a, struct dr_tokenserver_options *o,
                                  struct dr_err *err)
 {
@@ -116,7 +121,7 @@ static enum dr_code take_options(const struct dr_args *a, struct dr_tokenserver_
     o->max_records = dr_args_u64(a, "max-records", o->max_records);
     o->request_timeout_s = dr_args_u64(a, "request-timeout", o->request_timeout_s);
     o->is_oneshot = dr_args_has(a, "oneshot");
-    o->is_dry_run = dr_args_has(a, "dryrun");
+    o->is_dry_run = is_dry_run(a);
     o->is_forced = dr_args_has(a, "force");
     o->override_node = dr_args_text(a, "override_node", nullptr);
     o->has_range_start = dr_args_has(a, "range_start");
@@ -273,10 +278,10 @@ static enum dr_code put_result(struct dr_cli *c, const struct dr_tokenserver_res
     dr_cli_say(c,
                "%s%llu records purged with their data, %llu without a node, %llu of downed nodes "
                "left, %llu deferred, %llu nodes left out, in %s",
-               dr_args_has(c->args, "dryrun") ? "dry run, nothing done: " : "",
-               (unsigned long long)r->purged, (unsigned long long)r->nodeless,
-               (unsigned long long)r->skipped_downed, (unsigned long long)r->deferred,
-               (unsigned long long)r->nodes_left_out, dr_human_ms(r->ms, shown, sizeof shown));
+               is_dry_run(c->args) ? "dry run, nothing done: " : "", (unsigned long long)r->purged,
+               (unsigned long long)r->nodeless, (unsigned long long)r->skipped_downed,
+               (unsigned long long)r->deferred, (unsigned long long)r->nodes_left_out,
+               dr_human_ms(r->ms, shown, sizeof shown));
     return DR_OK;
 }
 
@@ -366,8 +371,8 @@ static enum dr_code purge_records(struct dr_cli *c, int *exit_out, struct dr_err
 #endif
 
 static const struct dr_option purge_options[] = {
-    {"database", "URL", "mysql:// or postgres:// (default $SYNC_TOKENSERVER__DATABASE_URL)",
-     DR_OPT_TEXT, .is_url = true, .shown_as = "url"},
+    {"url", "URL", "mysql:// or postgres:// (default $SYNC_TOKENSERVER__DATABASE_URL)", DR_OPT_TEXT,
+     .is_url = true},
     {"secret-file", "FILE", "read the master secret from the first line of this file",
      .type = DR_OPT_TEXT},
     {"ca-file", "FILE", "authorities of the nodes' certificates (default $REQUESTS_CA_BUNDLE)",
@@ -386,8 +391,9 @@ static const struct dr_option purge_options[] = {
     {"request-timeout", "DURATION", "time limit for one request to a node (default 60s)",
      .type = DR_OPT_DURATION, .is_optparse = true},
     {"oneshot", nullptr, "exit after one run", .type = DR_OPT_FLAG, .is_optparse = true},
-    {"dryrun", nullptr, "only log what would be done", .type = DR_OPT_FLAG, .is_optparse = true,
-     .shown_as = "dry-run"},
+    {"dry-run", nullptr, "only log what would be done", .type = DR_OPT_FLAG},
+    {"dryrun", nullptr, "--dry-run, as the original script spells it", .type = DR_OPT_FLAG,
+     .is_optparse = true},
     {"force", nullptr, "also purge records whose node is down", .type = DR_OPT_FLAG,
      .is_optparse = true},
     {"override_node", "URL", "with --force: the node that has the copied data", .type = DR_OPT_TEXT,

@@ -16,7 +16,6 @@
 /* --- rollback_cmd.c --------------------------------------------------------------------------- */
 DR_CLI_ACTION(dr_cli_stop_now);
 DR_CLI_ACTION(dr_cli_rollback);
-DR_CLI_ACTION(dr_cli_archive_restore);
 /* Prints how a rollback has ended. */
 DR_MUST enum dr_code dr_cli_conclude_rollback(struct dr_cli *c, int64_t op_id, int *exit_out,
                                               struct dr_err *err);

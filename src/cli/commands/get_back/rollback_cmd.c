@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "cli/commands/get_back/get_back.h"
-#include "cli/dispatch/dispatch.h"
 #include "cli/job/job.h"
 #include "cli/output/output.h"
 #include "cli/state/state.h"
@@ -35,7 +34,7 @@ static enum dr_code read_fit(const struct dr_args *a, json_t *fit, struct dr_err
 static enum dr_code read_request(const struct dr_args *a, json_t *given,
                                  struct dr_rollback_request *out, struct dr_err *err)
 {
-    const uint64_t to = dr_args_u64(a, "to", 0);
+    const uint64_t to = dr_args_u64(a, "to-step", 0);
     const char *url = dr_args_text(a, "url", nullptr);
     const char *dest = dr_args_text(a, "dest", nullptr);
     *out = (struct dr_rollback_request){.resets_fit = dr_args_has(a, "reset-options"),
@@ -43,7 +42,7 @@ static enum dr_code read_request(const struct dr_args *a, json_t *given,
                                         .keeps_dest = dr_args_has(a, "keep-dest"),
                                         .undoes_later = dr_args_has(a, "undo-later"),
                                         .to_step = (int64_t)to};
-    if (dr_args_has(a, "to") && (to == 0 || to >= INT64_MAX)) {
+    if (dr_args_has(a, "to-step") && (to == 0 || to >= INT64_MAX)) {
         return dr_fail(err, DR_USAGE,
                        "--to-step: expected the number of a step; drover steps OP lists them");
     }
@@ -181,7 +180,7 @@ enum dr_code dr_cli_conclude_rollback(struct dr_cli *c, int64_t op_id, int *exit
     if (dr_conflicts_each(c->queue, op_id, count_cause, causes, &ignored) == DR_OK) {
         say_later(causes, op_id);
     }
-    return dr_args_has(c->args, "to") ? judge_part(c, op_id, exit_out, err) : DR_OK;
+    return dr_args_has(c->args, "to-step") ? judge_part(c, op_id, exit_out, err) : DR_OK;
 }
 
 static enum dr_code roll_back(struct dr_cli *c, const struct dr_rollback *r, int *exit_out,
@@ -240,36 +239,4 @@ enum dr_code dr_cli_rollback(struct dr_cli *c, int *exit_out, struct dr_err *err
 enum dr_code dr_cli_stop_now(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     return run(c, true, exit_out, err);
-}
-
-static bool has_any(const struct dr_args *a, const char *const *name, const char **found_out)
-{
-    while (*name != nullptr && !dr_args_has(a, *name)) {
-        name++;
-    }
-    *found_out = *name;
-    return *name != nullptr;
-}
-
-enum dr_code dr_cli_archive_restore(struct dr_cli *c, int *exit_out, struct dr_err *err)
-{
-    static const char *const of_restore[] = {"table", "filter", "key", "into", nullptr};
-    static const char *const of_rollback[] = {"to",   "reset-options", "throttled",  "reason",
-                                              "dest", "keep-dest",     "undo-later", nullptr};
-    const char *chosen = nullptr;
-    const char *other = nullptr;
-    uint32_t used = 0;
-    if (!has_any(c->args, of_restore, &chosen)) {
-        if (c->server == nullptr) {
-            return dr_cli_rollback(c, exit_out, err);
-        }
-        c->command = dr_command_find((const char *[]){"rollback"}, 1, &used);
-        return dr_cli_forward(c, nullptr, exit_out, err);
-    }
-    if (has_any(c->args, of_rollback, &other)) {
-        return dr_fail(err, DR_USAGE, "--%s is for a rollback, and cannot be used with --%s",
-                       dr_option_shown(dr_option_find(c->command->options, other)), chosen);
-    }
-    c->command = dr_command_find((const char *[]){"restore"}, 1, &used);
-    return c->command->action(c, exit_out, err);
 }

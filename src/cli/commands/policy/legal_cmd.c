@@ -21,13 +21,12 @@ static struct dr_option add_options[] = {
     {"url", "URL", "the database or bucket, or its name in the configuration", DR_OPT_TEXT,
      .key = "store", .is_url = true},
     DR_OPTION_MAP,
-    {"reason", "TEXT", "why the items must be kept, for the record", DR_OPT_TEXT, .key = "reason",
-     .is_required = true, .shown_as = "note"},
+    {"note", "TEXT", "why the items must be kept, for the record", DR_OPT_TEXT, .key = "reason",
+     .is_required = true},
     {"database", "NAME", "the database or schema; without a table, all of it is held", DR_OPT_TEXT,
      .key = "database"},
     {"table", "NAME", "the table or collection; without a condition, all of it is held",
      DR_OPT_TEXT, .key = "table"},
-    {"collection", "NAME", "the same as --table", .type = DR_OPT_ALIAS},
     {"index", "NAME", ": the indices, aliases, data streams or patterns", DR_OPT_TEXT,
      .key = "index"},
     {"query", "QUERY", ": the documents that match, as in a purge", DR_OPT_QUERY, .key = "query"},
@@ -49,8 +48,7 @@ const struct dr_option dr_cli_legal_list_options[] = {
     {},
 };
 const struct dr_option dr_cli_legal_release_options[] = {
-    {"reason", "TEXT", "why the hold ends, for the record", .type = DR_OPT_TEXT,
-     .shown_as = "note"},
+    {"note", "TEXT", "why the hold ends, for the record", .type = DR_OPT_TEXT},
     {},
 };
 
@@ -77,7 +75,7 @@ const struct dr_option *dr_cli_legal_add_options(void)
 static enum dr_code check_address(struct dr_cli *c, const char *url, struct dr_err *err)
 {
     const bool is_missing = url == nullptr && c->word_count == 1;
-    if (is_missing || !dr_args_has(c->args, "reason")) {
+    if (is_missing || !dr_args_has(c->args, "note")) {
         return dr_fail(err, DR_USAGE,
                        "drover legal-hold add needs --%s; see drover help legal-hold add",
                        is_missing ? "url or a person" : "note");
@@ -219,7 +217,7 @@ enum dr_code dr_cli_legal_release(struct dr_cli *c, int *exit_out, struct dr_err
 {
     DR_AUTO(json) json_t *record = nullptr;
     DR_TRY(dr_cli_queue(c, true, err));
-    DR_TRY(dr_legal_hold_release(c->queue, c->word[0], dr_args_text(c->args, "reason", nullptr),
+    DR_TRY(dr_legal_hold_release(c->queue, c->word[0], dr_args_text(c->args, "note", nullptr),
                                  c->who, &record, err));
     dr_erasure_remind(c->queue, record);
     put_warnings(record);

@@ -571,7 +571,7 @@ static enum dr_code steer(struct dr_cli *c, enum dr_policy_verb verb, const char
     const struct dr_policy_order order = {.verb = verb,
                                           .name = name,
                                           .by = c->who,
-                                          .reason = dr_args_text(c->args, "reason", nullptr),
+                                          .reason = dr_args_text(c->args, "note", nullptr),
                                           .approval_id = approval_id};
     json_t *policy = nullptr;
     DR_TRY(dr_policy_steer(c->queue, &order, &policy, err));

@@ -96,8 +96,7 @@ static enum dr_code add_number(const struct dr_cli *c, const char *option, const
         return DR_OK;
     }
     if (n == 0 || n > UINT32_MAX) {
-        return dr_fail(err, DR_USAGE, "--%s must be a number from 1 to %u",
-                       dr_option_shown(dr_option_find(c->command->options, option)), UINT32_MAX);
+        return dr_fail(err, DR_USAGE, "--%s must be a number from 1 to %u", option, UINT32_MAX);
     }
     return dr_json_set(body, key, json_integer((json_int_t)n), err);
 }
@@ -107,8 +106,8 @@ static enum dr_code fill_create(const struct dr_cli *c, json_t *body, struct dr_
     const char *method = dr_args_text(c->args, "sharding-method", nullptr);
     const char *vectors = dr_args_text(c->args, "vectors", nullptr);
     json_t *parsed = nullptr;
-    DR_TRY(add_number(c, "shard-number", "shard_number", body, err));
-    DR_TRY(add_number(c, "replication-factor", "replication_factor", body, err));
+    DR_TRY(add_number(c, "shards", "shard_number", body, err));
+    DR_TRY(add_number(c, "rf", "replication_factor", body, err));
     DR_TRY(add_number(c, "write-consistency", "write_consistency_factor", body, err));
     if (method != nullptr) {
         if (strcmp(method, "auto") != 0 && strcmp(method, "custom") != 0) {

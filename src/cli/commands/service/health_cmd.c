@@ -270,16 +270,11 @@ uint32_t dr_cli_cleanup_parts(const struct dr_args *a)
         const char *option;
         uint32_t what;
     } parts[] = {{"leftovers", DR_CLEAN_CLUSTERS}, {"failed", DR_CLEAN_GROUPS},
-                 {"queue", DR_CLEAN_QUEUE},        {"state", DR_CLEAN_STATE},
+                 {"queue", DR_CLEAN_QUEUE},        {"history", DR_CLEAN_STATE},
                  {"archives", DR_CLEAN_ARCHIVES},  {"all", DR_CLEAN_ALL}};
     uint32_t what = 0;
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
-        for (uint32_t n = 0; n < a->given_count; n++) { /* the global --state has a URL */
-            const struct dr_given *given = &a->given[n];
-            const bool is_part =
-                given->text == nullptr && strcmp(given->option->name, parts[i].option) == 0;
-            what |= is_part ? parts[i].what : 0;
-        }
+        what |= dr_args_has(a, parts[i].option) ? parts[i].what : 0;
     }
     return what;
 }

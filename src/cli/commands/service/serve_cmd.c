@@ -27,7 +27,7 @@ constexpr size_t PEM_BYTES_MAX = 1 << 20;
 /* Options that need the catalog. */
 static const char *const catalog_options[] = {
     "raft-listen", "raft-secret-file", "raft-open",   "raft-id", "bootstrap",   "peers",
-    "join",        "peer-token-file",  "grpc-listen", "api-uri", "points-store"};
+    "join",        "peer-token-file",  "grpc-listen", "api-url", "points-store"};
 
 static const char *given_of(const struct dr_args *a, const char *const *names, size_t count)
 {
@@ -90,7 +90,7 @@ static enum dr_code check_peer_options(const struct dr_args *a, struct dr_err *e
                        "--tokens with --raft-listen needs --peer-token-file: other peers "
                        "authenticate with it");
     }
-    if (raft != nullptr && !dr_args_has(a, "api-uri") &&
+    if (raft != nullptr && !dr_args_has(a, "api-url") &&
         (ends_with_port_0(listen) || is_any_address(listen))) {
         return dr_fail(err, DR_USAGE,
                        "--listen %s does not say how other peers reach this API: give --api-url "
@@ -172,7 +172,7 @@ static enum dr_code start_cluster(struct dr_cli *c, const char *peer_token, stru
         .is_raft_open = dr_args_has(a, "raft-open"),
         .is_raft_tls = dr_args_has(a, "tls-cert"),
         .ca_file = dr_args_text(a, "tls-ca", nullptr),
-        .api_uri = dr_args_text(a, "api-uri", uri),
+        .api_uri = dr_args_text(a, "api-url", uri),
         .is_bootstrap =
             raft == nullptr || dr_args_has(a, "bootstrap"), /* alone: a cluster of one */
         .peer_uris = dr_args_text(a, "peers", nullptr),
@@ -232,8 +232,7 @@ static enum dr_code check_options(const struct dr_cli *c, uint64_t threads, stru
                        "instead, as in read+rows:NAME:TOKEN");
     }
     if (dr_args_has(c->args, "no-catalog") && given != nullptr) {
-        return dr_fail(err, DR_USAGE, "--%s cannot be used with --no-catalog",
-                       dr_option_shown(dr_option_find(c->command->options, given)));
+        return dr_fail(err, DR_USAGE, "--%s cannot be used with --no-catalog", given);
     }
     return check_peer_options(c->args, err);
 }
@@ -369,7 +368,7 @@ enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
         .tokens_path = dr_args_text(c->args, "tokens", nullptr),
         .allowed_hosts = given.allowed_hosts,
         .allows_rows = dr_args_has(c->args, "allow-rows"),
-        .api_uri = dr_args_text(c->args, "api-uri", nullptr),
+        .api_uri = dr_args_text(c->args, "api-url", nullptr),
         .threads = (uint32_t)threads,
         .context = &c->context,
         .ask_stop = &c->stop->is_asked,

@@ -3,6 +3,7 @@
 #include "cli/invocation/served.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "base/version.h"
 #include "cli/commands/get_back/get_back.h"
 #include "cli/commands/policy/policy.h"
 #include "cli/commands/service/service.h"
@@ -66,6 +67,10 @@ static enum dr_code parse_arguments(struct request *r, struct dr_err *err)
     }
     enum dr_code rc = dr_cli_read_command(&r->cli, r->argc, (const char *const *)r->argv,
                                           client_options, &r->args, err);
+    /* A client of this version refuses an unknown option or command by itself. */
+    if (rc == DR_USAGE && r->cli.command == nullptr) {
+        dr_wrap(err, "the daemon runs drover %s; check that the client does too", DROVER_VERSION);
+    }
     r->cli.is_json = dr_args_has(&r->args, "json");
     r->cli.is_quiet = dr_args_has(&r->args, "quiet");
     r->cli.is_yes = dr_args_has(&r->args, "yes");
@@ -121,7 +126,7 @@ static enum dr_code check_way(const struct request *r, struct dr_err *err)
         return dr_fail(err, DR_USAGE, "a daemon does not run drover %s: %s", c->command->name,
                        why_local != nullptr ? why_local : "it has routes of its own");
     }
-    if (dr_args_has(c->args, "rehearse")) {
+    if (dr_args_has(c->args, "trial")) {
         return dr_fail(err, DR_USAGE,
                        "--trial cannot be used with a daemon: it runs the steps in the "
                        "command's own process");

@@ -116,7 +116,7 @@ enum dr_code dr_cli_resume(struct dr_cli *c, int *exit_out, struct dr_err *err)
 
 enum dr_code dr_cli_stop_op(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    if (dr_args_has(c->args, "now")) {
+    if (dr_args_has(c->args, "rollback")) {
         return dr_cli_stop_now(c, exit_out, err);
     }
     if (dr_args_has(c->args, "rate") || dr_args_has(c->args, "throttled")) {
@@ -161,7 +161,7 @@ static enum dr_code print_tuning(struct dr_cli *c, int64_t op_id, const json_t *
     DR_JSON_MEMBERS (key, value, tuning) {
         const struct dr_option *o = dr_cli_option_of_key(c->command, key);
         /* Only the rollback has an option for "throttle_rollback". */
-        dr_str_addf(&out, "  --%-16s", o != nullptr ? dr_option_shown(o) : "throttled");
+        dr_str_addf(&out, "  --%-16s", o != nullptr ? o->name : "throttled");
         add_tuning_value(o, value, &out);
         dr_str_addc(&out, '\n');
     }

@@ -25,11 +25,11 @@ static const struct dr_option options[] = {
     {"filter", "QUERY", "only documents that match, as in mongosh; needs one --collection",
      DR_OPT_QUERY, .key = "filter", .shown = 3, .traits = DR_KEY_PLAIN,
      .safe_edit = DR_EDIT_MORE_MEMBERS},
-    {"config-uri", "URL", "where the cluster's metadata is read (default: --url)", DR_OPT_TEXT,
-     .is_url = true, .shown_as = "config-url"},
+    {"config-url", "URL", "where the cluster's metadata is read (default: --url)", DR_OPT_TEXT,
+     .is_url = true},
     {"config-database", "NAME", "the metadata's database (default config)", .type = DR_OPT_TEXT},
-    {"status-uri", "URL", "where status documents are kept (default: --url)", DR_OPT_TEXT,
-     .key = "status_store", .is_url = true, .traits = DR_KEY_URL, .shown_as = "status-url"},
+    {"status-url", "URL", "where status documents are kept (default: --url)", DR_OPT_TEXT,
+     .key = "status_store", .is_url = true, .traits = DR_KEY_URL},
     {"status-database", "NAME", "database of the status documents (default: none are kept)",
      DR_OPT_TEXT, .key = "status_database", .traits = DR_KEY_PLAIN},
     {"rebalance-check", "DURATION", "how often to check if a migration has ended (default 2s)",
@@ -50,8 +50,8 @@ static const struct dr_option options[] = {
      .key = "temp_index", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_ANY},
     {"no-chunk-sizes", nullptr, "do not measure chunks: faster planning, no sizes",
      .type = DR_OPT_FLAG},
-    {"whole-collection", nullptr, "allow a filter that matches every document", DR_OPT_FLAG,
-     .key = "whole_collection", .shown_as = "allow-all"},
+    {"allow-all", nullptr, "allow a filter that matches every document", DR_OPT_FLAG,
+     .key = "whole_collection"},
     DR_OPTIONS_ERASE,
     {},
 };
@@ -71,12 +71,12 @@ static bool is_given(const struct dr_draft *d, const char *option)
 static enum dr_code read_file(struct dr_draft *d, const char *path, struct dr_mongodb_order *o,
                               struct dr_err *err)
 {
-    static const char file_only[] = "url database collection filter config-uri status-uri "
+    static const char file_only[] = "url database collection filter config-url status-url "
                                     "config-database status-database rebalance-check write-concern";
     for (const struct dr_option *option = options; option->name != nullptr; option++) {
         if (dr_is_listed(option->name, file_only) && is_given(d, option->name)) {
             return dr_fail(err, DR_USAGE, "--%s: with --config this is a key of the file",
-                           dr_option_shown(option));
+                           option->name);
         }
     }
     if (is_given(d, "live") && d->is_dry_run) {
@@ -116,8 +116,8 @@ static enum dr_code read_options(const struct dr_draft *d, struct dr_mongodb_ord
         return dr_fail(err, DR_USAGE, "--rebalance-check: from 1 second to 1 day");
     }
     copy_option(d, "url", &o->uri);
-    copy_option(d, "config-uri", &o->config_uri);
-    copy_option(d, "status-uri", &o->status_uri);
+    copy_option(d, "config-url", &o->config_uri);
+    copy_option(d, "status-url", &o->status_uri);
     return DR_OK;
 }
 

@@ -54,7 +54,7 @@ static enum dr_code separate_age(json_t *job, struct dr_err *err)
 
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 {
-    const char *tenant = dr_json_get_text(d->given, "tenant-field");
+    const char *tenant = dr_json_get_text(d->given, "tenant");
     DR_AUTO(mongodb_order)
     struct dr_mongodb_order o = {.job = d->job,
                                  .uri = dr_strdup(dr_json_get_text(d->given, "url")),
@@ -69,7 +69,7 @@ const struct dr_form dr_mongodb_purge_form = {
     .summary = "delete old MongoDB documents, or one customer's",
     .help =
         "Builds a mongodb.purge job and runs it. Needs --url, --database, and --older-than with "
-        "--field and --collection, or --keep-newest (docs/guides/sql.md), or --tenant, or "
+        "--column and --collection, or --keep-newest (docs/guides/sql.md), or --tenant, or "
         "--filter. Conditions add up. "
         "Documents without the field stay. GridFS files go with their chunks "
         "(docs/guides/mongodb.md).",

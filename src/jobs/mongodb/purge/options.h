@@ -16,8 +16,8 @@
      .safe_edit = DR_EDIT_FEWER_ITEMS}
 
 #define DR_OPTIONS_MONGODB_SELECTION \
-    {"tenant-field", "FIELD=VALUE", "one customer, in every collection that has the field", \
-     .type = DR_OPT_TEXT, .shown_as = "tenant"}, \
+    {"tenant", "FIELD=VALUE", "one customer, in every collection that has the field", \
+     .type = DR_OPT_TEXT}, \
     {"filter", "QUERY", "only documents that match; needs one --collection", DR_OPT_QUERY, \
      .key = "filter", .shown = 5, .traits = DR_KEY_SELECTS, .safe_edit = DR_EDIT_MORE_MEMBERS}, \
     {"write-concern", "JSON", "default {\"w\": \"majority\", \"j\": true}", .type = DR_OPT_JSON}, \
@@ -25,8 +25,8 @@
      DR_OPT_FLAG, .key = "stop_balancer", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_ANY}, \
     {"temp-index", nullptr, "make an index for the selection and remove it afterwards", \
      DR_OPT_FLAG, .key = "temp_index", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_ANY}, \
-    {"whole-collection", nullptr, "allow a selection that matches every document", DR_OPT_FLAG, \
-     .key = "whole_collection", .shown_as = "allow-all"}
+    {"allow-all", nullptr, "allow a selection that matches every document", DR_OPT_FLAG, \
+     .key = "whole_collection"}
 /* clang-format on */
 
 extern const struct dr_form dr_mongodb_purge_form;

@@ -39,8 +39,8 @@ static const struct dr_option options[] = {
      .shown = 3, .traits = DR_KEY_SELECTS, .safe_edit = DR_EDIT_LONGER},
     {"spread", "DURATION", "spread the expiries over this time (default: a tenth of --expire)",
      DR_OPT_DURATION, .key = "spread", .traits = DR_KEY_SELECTS},
-    {"whole-collection", nullptr, "allow a selection that matches every key", DR_OPT_FLAG,
-     .key = "whole_collection", .shown_as = "allow-all"},
+    {"allow-all", nullptr, "allow a selection that matches every key", DR_OPT_FLAG,
+     .key = "whole_collection"},
     DR_OPTIONS_ERASE,
     {},
 };

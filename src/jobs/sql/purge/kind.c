@@ -19,24 +19,18 @@ static const struct dr_option options[] = {
      .is_required = true, .shown = 1, .traits = DR_KEY_TARGET},
     DR_OPTIONS_SQL_SELECTION,
     DR_OPTION_SQL_KEY,
-    {"order-by", "COL", "scan by this column; may be repeated", DR_OPT_TEXT, .key = "key",
-     .is_many = true, .is_hidden = true},
-    {"limit-per-batch", "N", "the same as --batch-max", DR_OPT_U64, .key = "tuning.batch_items_max",
-     .is_hidden = true},
     DR_OPTION_SQL_REPLICA,
     {"dest", "URL", "move the rows to a history table in this database", DR_OPT_TEXT, .key = "dest",
      .is_url = true, .shown = 7, .traits = DR_KEY_URL | DR_KEY_IN_TARGET | DR_KEY_METHOD,
      .safe_edit = DR_EDIT_SAME_DATABASE},
-    {"dest-table", "NAME", "the history table (default: as --table); created if missing",
-     DR_OPT_TEXT, .key = "dest_table", .shown = 8, .traits = DR_KEY_TARGET | DR_KEY_METHOD,
-     .shown_as = "into"},
+    {"into", "NAME", "the history table (default: as --table); created if missing", DR_OPT_TEXT,
+     .key = "dest_table", .shown = 8, .traits = DR_KEY_TARGET | DR_KEY_METHOD},
     {"dest-database", "NAME", "its database (PostgreSQL: its schema), if not that of --dest",
      DR_OPT_TEXT, .key = "dest_database", .shown = 7, .traits = DR_KEY_TARGET | DR_KEY_METHOD},
     {"mode", "rows|truncate|drop", "the rows of --where (default), or the whole table", DR_OPT_TEXT,
      .key = "mode", .shown = 6, .traits = DR_KEY_SELECTS},
-    {"hold-days", "DAYS", "with --mode drop: keep the renamed table this long", DR_OPT_DAYS,
-     .key = "hold_days", .shown = 6, .traits = DR_KEY_PLAIN, .shown_as = "grace-period"},
-    {"hold", "DAYS", "the same as --hold-days", .type = DR_OPT_ALIAS},
+    {"grace-period", "DAYS", "with --mode drop: keep the renamed table this long", DR_OPT_DAYS,
+     .key = "hold_days", .shown = 6, .traits = DR_KEY_PLAIN},
     {"drop-partitions", nullptr, "archive and drop or empty the partitions whose rows all match",
      DR_OPT_FLAG, .key = "drop_partitions", .shown = 6, .traits = DR_KEY_PLAIN | DR_KEY_METHOD,
      .safe_edit = DR_EDIT_TURN_OFF},
@@ -111,8 +105,7 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
     if (json_object_get(d->job, "store") == nullptr) {
         DR_TRY(dr_json_set(d->job, "store", json_string(DR_SHARDED_URL), err));
     }
-    const char *option = json_object_get(d->given, "key") != nullptr ? "key" : "order-by";
-    const json_t *values = json_object_get(d->given, option);
+    const json_t *values = json_object_get(d->given, "order-by");
     DR_TRY(dr_sql_family_adopt(d, "with-children", err));
     DR_TRY(dr_request_convert_tier_masks(d->job, err));
     if (list != nullptr) {

@@ -26,9 +26,9 @@
      .key = "keys_columns", .is_many = true, .shown = 5, .traits = DR_KEY_PLAIN}
 
 #define DR_OPTION_SQL_KEY \
-    {"key", "COL", "scan by this column (default: the best index); may be repeated", \
+    {"order-by", "COL", "scan by this column (default: the best index); may be repeated", \
      DR_OPT_TEXT, .key = "key", .is_many = true, .shown = 2, \
-     .traits = DR_KEY_TARGET | DR_KEY_HASHED, .shown_as = "order-by"}
+     .traits = DR_KEY_TARGET | DR_KEY_HASHED}
 
 #define DR_OPTION_SQL_REPLICA \
     {"replica", "URL", "wait while this replica lags; may be repeated", DR_OPT_TEXT, \
@@ -39,8 +39,8 @@
 #define DR_OPTIONS_SQL_GUARDS_FOR(is_update) \
     {"allow-no-key", nullptr, "allow a table without a key (slow: one row at a time)", DR_OPT_FLAG, \
      .key = "allow_no_key", .is_hidden = (is_update), .traits = DR_KEY_SELECTS}, \
-    {"whole-table", nullptr, "allow an expression that selects every row", DR_OPT_FLAG, \
-     .key = "whole_collection", .shown_as = "allow-all"}
+    {"allow-all", nullptr, "allow an expression that selects every row", DR_OPT_FLAG, \
+     .key = "whole_collection"}
 
 /* All options of a kind that changes rows, with its own. */
 #define DR_OPTIONS_SQL_CHANGE(is_update, ...) \
