@@ -52,9 +52,8 @@ bool dr_apply_fields_end(struct dr_apply *a);
 /* A part of a replicated state that its host does not look into. A section's state is immutable
  * and counted by reference; NULL is the empty state. */
 struct dr_section {
-    const char *key;   /* in the snapshot */
-    const char *title; /* in messages */
-    uint32_t format;   /* the first format of entries and snapshots that has the section */
+    const char *key; /* in the snapshot */
+    uint32_t format; /* the first format of entries and snapshots that has the section */
     /* An operation that changes the state sets `after` and `result->changed`. */
     const struct dr_apply_named *operations;
     void (*ref)(void *state); /* these three never get the empty state */

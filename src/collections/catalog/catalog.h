@@ -163,8 +163,6 @@ uint32_t dr_catalog_peer_count(const struct dr_catalog *c);
 const struct dr_peer *dr_catalog_peer_at(const struct dr_catalog *c, uint32_t i);
 const struct dr_peer *dr_catalog_peer(const struct dr_catalog *c, uint64_t id); /* NULL */
 uint64_t dr_catalog_cluster_id(const struct dr_catalog *c); /* 0 until a folder is registered */
-/* Whether every peer has announced at least this format. False when one has announced none. */
-bool dr_catalog_all_understand(const struct dr_catalog *c, uint32_t format);
 const struct dr_shard *dr_collection_shard(const struct dr_collection_info *c, uint32_t id);
 const struct dr_key_ring *dr_collection_ring(const struct dr_collection_info *c,
                                              const struct dr_shard_key *key); /* key NULL: no key */

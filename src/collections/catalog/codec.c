@@ -153,7 +153,7 @@ enum dr_code dr_catalog_encode(const struct dr_catalog *c, char **text_out, size
         add_peer(&s, &c->peers->peer[i]);
     }
     dr_str_addc(&s, ']');
-    uint32_t format = DR_CATALOG_FORMAT_FIRST; /* older peers can read a state without a section */
+    uint32_t format = DR_CATALOG_FORMAT_FIRST;
     if (c->section_state != nullptr) {
         dr_str_addf(&s, ",\"%s\":", c->section->key);
         c->section->encode(c->section_state, &s);

@@ -114,21 +114,6 @@ enum dr_code dr_entry_drop_key(const struct dr_catalog *c, const char *name, con
     return dr_entry_end(c, entry, out, err);
 }
 
-/* A peer that does not know the promotion would go on as if nothing had happened. */
-static enum dr_code check_all_understand(const struct dr_catalog *c, struct dr_err *err)
-{
-    for (uint32_t i = 0; i < dr_catalog_peer_count(c); i++) {
-        const struct dr_peer *p = dr_catalog_peer_at(c, i);
-        if (p->format < DR_PROMOTE_FORMAT) {
-            return dr_fail(err, DR_REFUSED,
-                           "peer %" PRIu64 " has not announced that it understands promotions "
-                           "(entry format %d): update or remove it first",
-                           p->id, DR_PROMOTE_FORMAT);
-        }
-    }
-    return DR_OK;
-}
-
 static enum dr_code fill_promote(const struct dr_collection_info *info, json_t *entry,
                                  const json_t *body, struct dr_err *err)
 {
@@ -151,9 +136,6 @@ enum dr_code dr_entry_promote(const struct dr_catalog *c, const char *name, cons
     *out = nullptr;
     DR_TRY(dr_entry_check_body(body, err));
     DR_TRY(dr_entry_begin_collection(c, "promote_to_custom_sharding", name, &info, &entry, err));
-    if (info->method == DR_SHARDING_AUTO) {
-        DR_TRY(check_all_understand(c, err));
-    }
     DR_TRY(fill_promote(info, entry, body, err));
     return dr_entry_end(c, entry, out, err);
 }

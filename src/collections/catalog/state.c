@@ -260,17 +260,6 @@ const struct dr_peer *dr_catalog_peer(const struct dr_catalog *c, uint64_t id)
     return bsearch(&key, c->peers->peer, c->peers->count, sizeof key, compare_peers);
 }
 
-/* False for a catalog without peers too. */
-bool dr_catalog_all_understand(const struct dr_catalog *c, uint32_t format)
-{
-    for (uint32_t i = 0; i < c->peers->count; i++) {
-        if (c->peers->peer[i].format == 0 || c->peers->peer[i].format < format) {
-            return false;
-        }
-    }
-    return c->peers->count > 0;
-}
-
 enum dr_code dr_catalog_check_compatible(const struct dr_catalog *before,
                                          const struct dr_catalog *after, struct dr_err *err)
 {

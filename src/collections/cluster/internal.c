@@ -13,14 +13,12 @@ static void say_hello(struct dr_cluster *c, const json_t *body, struct dr_cluste
 {
     DR_AUTO(free) struct dr_node_status *s = dr_calloc(1, sizeof *s);
     dr_node_status(c->node, s);
-    uint32_t format = c->tuning.announced_format;
-    format = format == UINT32_MAX ? 0 : format == 0 ? DR_CATALOG_FORMAT : format;
     bool is_well = s->state != DR_NODE_FAILED && s->state != DR_NODE_STOPPED;
-    dr_reply_give(reply,
-                  json_pack("{s:I, s:I, s:I, s:I, s:b, s:b, s:I}", "peer_id", (json_int_t)c->id,
-                            "format", (json_int_t)format, "applied", (json_int_t)s->applied_index,
-                            "term", (json_int_t)s->term, "is_well", (int)is_well, "is_abstaining",
-                            (int)s->is_abstaining, "last_index", (json_int_t)s->last_index));
+    dr_reply_give(reply, json_pack("{s:I, s:I, s:I, s:I, s:b, s:b, s:I}", "peer_id",
+                                   (json_int_t)c->id, "format", (json_int_t)DR_CATALOG_FORMAT,
+                                   "applied", (json_int_t)s->applied_index, "term",
+                                   (json_int_t)s->term, "is_well", (int)is_well, "is_abstaining",
+                                   (int)s->is_abstaining, "last_index", (json_int_t)s->last_index));
 }
 
 /* "commit": wait until `index` is applied here; 0 only asks. */

@@ -234,8 +234,7 @@ enum dr_code dr_folder_register(struct dr_cluster *c, struct dr_err *err)
     if (are_different(c->folder.cluster_id, dr_catalog_cluster_id(cat))) {
         rc = fail_foreign(c, err);
         dr_node_abort(c->node, err);
-    } else if (self != nullptr && is_due(c) &&
-               dr_catalog_all_understand(cat, DR_CATALOG_FORMAT_FOLDERS)) {
+    } else if (self != nullptr && is_due(c)) {
         DR_TRY(next_generation(c, cat, &self->folder, err));
     }
     DR_TRY(rc);

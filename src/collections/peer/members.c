@@ -12,17 +12,11 @@ constexpr int64_t ANNOUNCE_MS = 3000;
 constexpr int64_t JOIN_MS = 15000;
 constexpr int64_t ASK_AGAIN_MS = 100;
 
-static uint32_t format_of(const struct dr_cluster *c)
-{
-    uint32_t f = c->tuning.announced_format;
-    return f == UINT32_MAX ? 0 : f == 0 ? DR_CATALOG_FORMAT : f;
-}
-
 static void describe_self(const struct dr_cluster *c, struct dr_peer *p)
 {
     memset(p, 0, sizeof *p);
     p->id = c->id;
-    p->format = format_of(c);
+    p->format = DR_CATALOG_FORMAT;
     dr_copy_text(p->uri, sizeof p->uri, c->api_uri);
     dr_copy_text(p->raft, sizeof p->raft, c->raft_listen == nullptr ? "" : c->raft_listen);
     dr_copy_text(p->version, sizeof p->version, DROVER_VERSION);

@@ -54,10 +54,9 @@ struct cluster_tuning {
     uint32_t election_ms;
     uint32_t snapshot_threshold;
     uint32_t snapshot_trailing;
-    uint32_t tick_ms;          /* of the keeper; 0: 1000 */
-    uint32_t discovery_ms;     /* as in dr_node_config */
-    bool is_not_healing;       /* leave dead replicas dead, and compare only at the start */
-    uint32_t announced_format; /* UINT32_MAX: none; 0: this program's */
+    uint32_t tick_ms;      /* of the keeper; 0: 1000 */
+    uint32_t discovery_ms; /* as in dr_node_config */
+    bool is_not_healing;   /* leave dead replicas dead, and compare only at the start */
 };
 
 /* --- the peer --- */

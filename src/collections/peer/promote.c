@@ -46,18 +46,10 @@ static bool judge_hello(const struct peer_call *call, struct dr_cluster_reply *r
         return false;
     }
     json_int_t id = dr_json_get_integer(call->reply.result, "peer_id");
-    json_int_t format = dr_json_get_integer(call->reply.result, "format");
     if ((uint64_t)id != call->peer_id) {
         dr_reply_fail(reply, DR_CLASS_UNAVAILABLE,
                       "peer %" PRIu64 " is not at %s any more: peer %lld answers there",
                       call->peer_id, call->uri, (long long)id);
-        return false;
-    }
-    if (format < DR_CATALOG_FORMAT_FIRST) {
-        dr_reply_fail(reply, DR_CLASS_BAD_REQUEST,
-                      "peer %" PRIu64 " runs a program that does not understand promotions: update "
-                      "it first",
-                      call->peer_id);
         return false;
     }
     return true;

@@ -96,7 +96,7 @@ static void run_pass(struct repairer *r)
     r->has_failed = false;
     for (uint32_t i = 0; i < dr_catalog_peer_count(cat); i++) {
         const struct dr_peer *p = dr_catalog_peer_at(cat, i);
-        if (p->id != r->c->id && p->format >= DR_CATALOG_FORMAT_FOLDERS) {
+        if (p->id != r->c->id) {
             visit_peer(r, cat, p->id, &r->checkpoint[i]);
         }
     }

@@ -252,7 +252,7 @@ static enum dr_code verify(struct dr_cluster *c, const struct dr_catalog *cat,
                            struct dr_err *err)
 {
     const struct dr_transfer *t = &copy->what;
-    if (t->has_to_shard || !dr_catalog_all_understand(cat, DR_CATALOG_FORMAT_FOLDERS) ||
+    if (t->has_to_shard ||
         !dr_points_is_readable_on(dr_collection_shard(info, t->shard_id), c->id)) {
         return DR_OK;
     }

@@ -130,11 +130,6 @@ static void run_in_order(const struct batch *b, struct dr_cluster_reply *reply)
         run_changes(b, reply);
         return;
     }
-    if (!dr_catalog_all_understand(b->route.cat, DR_CATALOG_FORMAT_FOLDERS)) {
-        dr_reply_fail(reply, DR_CLASS_BAD_REQUEST,
-                      "a peer is too old for ordered writes and partial updates: update it first");
-        return;
-    }
     uint64_t leader = find_leader(b, UINT64_MAX);
     while (ordering != DR_ORDERING_STRONG && leader != 0 && leader != b->c->id &&
            !does_answer(b, leader)) {

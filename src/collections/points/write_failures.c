@@ -125,7 +125,7 @@ enum dr_code dr_write_record_failures(struct write_round *round, struct dr_err *
 {
     enum dr_code rc = DR_OK;
     const struct dr_catalog *cat = round->r->cat;
-    bool may_group = round->count > 1 && dr_catalog_all_understand(cat, DR_CATALOG_FORMAT_FOLDERS);
+    bool may_group = round->count > 1;
     for (uint32_t i = 0; rc == DR_OK && may_group && i < dr_catalog_peer_count(cat); i++) {
         rc = record_peer(round, dr_catalog_peer_at(cat, i)->id, err);
     }

@@ -52,8 +52,7 @@ static bool fill_packet(struct write_round *round, uint32_t from, uint64_t peer_
                         struct packet *out)
 {
     const struct dr_peer *peer = dr_catalog_peer(round->r->cat, peer_id);
-    bool takes_many =
-        peer != nullptr && peer->format >= DR_CATALOG_FORMAT_FOLDERS && dr_url_is_file(peer->store);
+    bool takes_many = peer != nullptr && dr_url_is_file(peer->store);
     uint32_t count_max = takes_many ? WRITE_PARTS_MAX : 1;
     size_t bytes = 0;
     out->peer_id = peer_id;

@@ -695,7 +695,6 @@ static const struct dr_apply_named operations[] = {
 
 static const struct dr_section section = {
     .key = "tables",
-    .title = "sharded tables",
     .format = 2,
     .operations = operations,
     .ref = dr_table_set_ref,

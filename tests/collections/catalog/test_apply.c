@@ -365,13 +365,11 @@ static void peers_announce_themselves(void **state)
     (void)state;
     struct world w;
     world_open(&w, 0);
-    assert_false(dr_catalog_all_understand(w.c, 1)); /* nobody said anything */
     assert_int_equal(add_peer(&w, 5, 0), DR_OK);
     assert_int_equal(add_peer(&w, 2, 1), DR_OK);
-    assert_false(dr_catalog_all_understand(w.c, 1));
+    assert_int_equal(dr_catalog_peer(w.c, 5)->format, 0);
     assert_int_equal(add_peer(&w, 5, 1), DR_OK);
-    assert_true(dr_catalog_all_understand(w.c, 1));
-    assert_false(dr_catalog_all_understand(w.c, 2));
+    assert_int_equal(dr_catalog_peer(w.c, 5)->format, 1);
     assert_int_equal(add_peer(&w, 5, 1), DR_OK);
     assert_false(w.changed);
     assert_int_equal(dr_catalog_peer_count(w.c), 2);

@@ -300,20 +300,6 @@ static void dropping_the_promoted_key_needs_a_word(void **state)
     world_close(&w);
 }
 
-static void a_peer_that_does_not_know_it_is_waited_for(void **state)
-{
-    (void)state;
-    struct world w;
-    world_open(&w, 2);
-    assert_int_equal(add_peer(&w, 3, 0), DR_OK);
-    assert_int_equal(call(&w, CREATE, "c", "{}"), DR_OK);
-    assert_int_equal(call(&w, PROMOTE, "c", nullptr), DR_REFUSED);
-    assert_names(w.message, "peer 3");
-    assert_int_equal(add_peer(&w, 3, 1), DR_OK);
-    assert_int_equal(call(&w, PROMOTE, "c", nullptr), DR_OK);
-    world_close(&w);
-}
-
 static void a_stock_client_reaches_it_by_the_cluster_call(void **state)
 {
     (void)state;
@@ -396,7 +382,6 @@ int main(void)
         cmocka_unit_test(an_alias_switched_meanwhile_does_not_redirect_it),
         cmocka_unit_test(keys_can_be_made_after_it_and_not_before),
         cmocka_unit_test(dropping_the_promoted_key_needs_a_word),
-        cmocka_unit_test(a_peer_that_does_not_know_it_is_waited_for),
         cmocka_unit_test(a_peer_too_old_for_a_promoted_collection_is_not_let_in),
         cmocka_unit_test(a_stock_client_reaches_it_by_the_cluster_call),
         cmocka_unit_test(a_damaged_entry_promotes_nothing),

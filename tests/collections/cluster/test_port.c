@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The promises of management/catalog.h, on real peers: records are read back after a restart,
  * refusals come through, the lazy peer starts when it is asked and only then, files can be read
- * without a peer, old peers keep tables out; and the verbs about tables. */
+ * without a peer; and the verbs about tables. */
 #include "collections/cluster/cluster_help.h"
 
 #include "base/file.h"
@@ -248,27 +248,6 @@ static void files_can_be_read_while_the_peer_runs_and_without_it(void **state)
     dr_cluster_stop(c);
 }
 
-static void an_old_peer_keeps_tables_out_of_the_log(void **state)
-{
-    (void)state;
-    struct dr_catalog_port port;
-    struct dr_err err = {};
-    struct dr_peer old = {.id = 99, .format = DR_CATALOG_FORMAT_FIRST, .version = "0.0.1"};
-    struct proposal made = {};
-    char *entry = nullptr;
-    struct dr_cluster *c = start_alone();
-    dr_cluster_port(c, &port);
-    assert_int_equal(dr_entry_peer(&old, &entry, &err), DR_OK);
-    assert_int_equal(dr_propose(c, entry, 5000, &made, &err), DR_OK);
-    dr_free(entry);
-    assert_int_equal(change(&port, RESERVE, &err), DR_UNSUPPORTED);
-    assert_non_null(strstr(err.msg, "peer 99"));
-    struct dr_catalog *cat = dr_cluster_catalog(c);
-    assert_int_equal(dr_catalog_peer_count(cat), 2);
-    dr_catalog_unref(cat);
-    dr_cluster_stop(c);
-}
-
 /* --- the verbs --- */
 
 static void the_verbs_show_tables_and_where_rows_are(void **state)
@@ -342,7 +321,6 @@ int main(void)
         T(the_lazy_peer_goes_on_as_the_one_the_folder_belongs_to),
         T(the_folder_of_a_cluster_is_left_to_its_daemon),
         T(files_can_be_read_while_the_peer_runs_and_without_it),
-        T(an_old_peer_keeps_tables_out_of_the_log),
         T(the_verbs_show_tables_and_where_rows_are),
         T(every_peer_of_a_cluster_is_a_door),
     };

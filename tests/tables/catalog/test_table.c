@@ -564,14 +564,6 @@ static void a_state_without_tables_has_the_text_it_always_had(void **state)
     dr_free(text);
 }
 
-static void old_peers_are_seen_before_they_meet_a_table(void **state)
-{
-    (void)state;
-    assert_true(dr_catalog_all_understand(w.c, dr_tables_section()->format));
-    assert_int_equal(add_peer(&w, 9, DR_CATALOG_FORMAT_FIRST), DR_OK);
-    assert_false(dr_catalog_all_understand(w.c, dr_tables_section()->format));
-}
-
 static void damaged_snapshots_are_refused_not_believed(void **state)
 {
     (void)state;
@@ -724,7 +716,6 @@ int main(void)
         T(a_record_is_shown_with_all_its_fields),
         T(rows_go_where_the_rule_says),
         T(a_state_without_tables_has_the_text_it_always_had),
-        T(old_peers_are_seen_before_they_meet_a_table),
         T(damaged_snapshots_are_refused_not_believed),
         T(replicas_that_apply_the_same_are_the_same),
     };
