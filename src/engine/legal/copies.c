@@ -3,11 +3,7 @@
  * thread; several may do the same work at once.
  *
  * A copy is the object legal-holds/INSTALLATION.ADDED_AT.NAME.added, or .released. The part after
- * the installation is its id. What it says never changes, so a listing is enough to compare.
- *
- * Release 0.4.0 does not read a copy's "format", but it deletes nothing while a lost hold's copy
- * lacks a member. So a hold that it would misread is wrapped: its members are inside "hold".
- * Release 0.5.0 did not wrap any. Such a copy is known by its size, and is replaced. */
+ * the installation is its id. What it says never changes, so a listing is enough to compare. */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -60,29 +56,7 @@ static enum dr_code take_entry(void *arg, const struct dr_repository_entry *entr
     return DR_OK;
 }
 
-/* Whether 0.4.0 would keep all that the hold keeps. Never add a key to this list. */
-static bool is_safe_unwrapped(const struct dr_legal_row *row)
-{
-    static const char understood[] =
-        "database table where filter match prefixes keys with_children children columns kin "
-        "is_partitioned zone own held moving path is_tree archive_names oid parts newest nulls "
-        "pinned sample copies sample_keys sharded is_exact is_strict";
-    if (row->released_at != 0) {
-        return true; /* so that a release also ends the refusal */
-    }
-    if (legal_is_person(row)) {
-        return false;
-    }
-    DR_AUTO(json) json_t *selection = json_loads(row->selection, 0, nullptr);
-    DR_JSON_MEMBERS (key, value, selection) {
-        if (!dr_is_listed(key, understood)) {
-            return false;
-        }
-    }
-    return true;
-}
-
-/* The members of the hold, in a copy of either form. */
+/* The members of the hold. Release 0.6.0 wrote some copies with those inside "hold". */
 static json_t *unwrap(json_t *copy)
 {
     json_t *wrapped = json_object_get(copy, "hold");
@@ -96,10 +70,6 @@ static void take_row(void *arg, const struct dr_legal_row *row)
                    (int)strcspn(row->name, "~"), row->name,
                    row->released_at == 0 ? "added" : "released");
     json_t *copy = json_pack(COPY_FORMAT, COPY_MEMBERS(row->));
-    if (!is_safe_unwrapped(row)) {
-        copy =
-            json_pack("{s:s, s:o}", "note", "This hold needs drover 0.6.0 or later.", "hold", copy);
-    }
     dr_json_put(&copy, "format", json_integer(DROVER_FORMAT));
     dr_json_put(arg, id, copy);
 }
@@ -175,41 +145,24 @@ static enum dr_code read_copy_location(struct dr_queue *q, struct copy_location 
             }
         }
     }
-    return has_restored ? read_rows(q, s, err) : DR_OK; /* their copies may need to be wrapped */
+    return has_restored ? read_rows(q, s, err)
+                        : DR_OK; /* they need copies under this installation */
 }
 
-/* Does nothing if the copy of that name is there already, in its present form. */
-static enum dr_code write_copy(const struct copy_location *s, const char *name, json_t *copy,
+/* Does nothing if the copy of that name is there already. */
+static enum dr_code write_copy(const struct copy_location *s, const char *name, const json_t *copy,
                                struct dr_err *err)
 {
     char path[DR_REPOSITORY_NAME_BYTES];
-    const bool is_wrapped = unwrap(copy) != copy;
-    if (!is_wrapped && dr_set_has_text(&s->sizes, name)) {
+    if (dr_set_has_text(&s->sizes, name)) {
         return DR_OK;
     }
     DR_AUTO(free) char *text = dr_json_text_in_order(copy);
     if (text == nullptr) {
         return dr_fail_text(err);
     }
-    if (dr_set_get(&s->sizes, name, strlen(name)) == strlen(text)) {
-        return DR_OK;
-    }
     (void)snprintf(path, sizeof path, FOLDER "%s", name);
     return s->repository.ops->put(&s->repository, path, text, strlen(text), err);
-}
-
-/* After a lost state, a hold also has a copy under its former installation. An older release would
- * recover the hold from that one, and then never read the wrapped one. */
-static void wrap_former_copies(const struct dr_queue *q, const struct copy_location *s)
-{
-    for (size_t k = 0; k < s->sizes.count; k++) {
-        const char *name = dr_set_key(&s->sizes, k, nullptr);
-        json_t *copy = json_object_get(s->rows, name + ID_AT);
-        if (copy != nullptr && !dr_starts_with(name, dr_queue_installation(q))) {
-            const enum dr_code ignored = write_copy(s, name, copy, nullptr);
-            (void)ignored; /* the next comparison tries again */
-        }
-    }
 }
 
 /* The first copy of a person's hold names the person, so it goes with the release. */
@@ -230,19 +183,17 @@ static enum dr_code fill_copy_location(const struct dr_queue *q, const struct co
     char name[DR_REPOSITORY_NAME_BYTES];
     bool is_confirmed = s->confirmed == nullptr;
     DR_JSON_MEMBERS (id, copy, s->rows) {
-        const json_t *hold = unwrap(copy);
-        const bool is_active = dr_json_get_integer(hold, "released_ms") == 0;
+        const bool is_active = dr_json_get_integer(copy, "released_ms") == 0;
         (void)snprintf(name, sizeof name, "%s.%s", dr_queue_installation(q), id);
         const enum dr_code rc = write_copy(s, name, copy, s->confirmed == nullptr ? nullptr : err);
         if (rc != DR_OK) {
             return s->confirmed == nullptr ? DR_OK : rc;
         }
-        if (!is_active && dr_json_has_text(hold, "store", DR_LEGAL_PERSON)) {
+        if (!is_active && dr_json_has_text(copy, "store", DR_LEGAL_PERSON)) {
             forget_person(q, s, id);
         }
-        is_confirmed = is_confirmed || (is_active && dr_json_has_text(hold, "name", s->confirmed));
+        is_confirmed = is_confirmed || (is_active && dr_json_has_text(copy, "name", s->confirmed));
     }
-    wrap_former_copies(q, s);
     return is_confirmed ? DR_OK : dr_fail(err, DR_BUSY, "it was released or lost meanwhile");
 }
 

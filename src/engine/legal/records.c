@@ -302,7 +302,7 @@ static enum dr_code examine_store(struct dr_queue *q, struct dr_store *store, st
     }
     DR_TRY(dr_store_examine_legal(store, a->selection, &archived, &a->count, err));
     DR_TRY(dr_store_identify(store, nullptr, &a->identity, err));
-    dr_identity_drop_changing(a->identity.database); /* an older release would take it for an id */
+    dr_identity_drop_changing(a->identity.database);
     return DR_OK;
 }
 

@@ -174,9 +174,9 @@ static bool has_token(const char *where, const char *pattern, const char *next)
     return false;
 }
 
-/* Sets *out to the expression in the form of drover's session. Version 0.2 read "a" as a name on
- * MariaDB too. That stays wherever it gave a result, and where the name begins a comparison: a
- * column that was renamed must not turn into a text. */
+/* Sets *out to the expression in the form of drover's session. On MariaDB too, "a" is a name
+ * wherever the server accepts it as one, and where it begins a comparison: a column that was
+ * renamed must not turn into a text. */
 static enum dr_code translate(struct dr_sql_moment *m, struct dr_arena *a, const char **out,
                               struct dr_err *err)
 {
@@ -191,11 +191,6 @@ static enum dr_code translate(struct dr_sql_moment *m, struct dr_arena *a, const
     reading.quotes_enclose_names = is_in_doubt;
     if (rc == DR_OK) {
         rc = dr_sql_translate(&reading, "where", written, a, out, err);
-    }
-    if (rc == DR_OK && was_allowed && strcmp(*out, written) != 0) {
-        dr_warn(m->warnings, DR_WARN_AMBIGUOUS_INPUT,
-                "the expression is read with the server's settings, unlike in drover 0.2; "
-                "see \"evaluated as\"");
     }
     if (dr_sql_has_mode(&reading, "ORACLE") ||
         dr_sql_has_mode(&reading, "PAD_CHAR_TO_FULL_LENGTH")) {

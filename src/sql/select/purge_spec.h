@@ -9,7 +9,7 @@
 constexpr int DR_PURGE_SLICE_KEYS_MAX = 2500; /* each batch sends its whole slice */
 
 /* A slice with kept values (kept.h) has three parts: its condition, `unchanged` and `assignments`.
- * No checked text has this outside of quotes, so older releases refuse such a slice. */
+ * No checked text has this outside of quotes. */
 #define DR_PURGE_SLICE_SEPARATOR ";"
 
 struct dr_purge_spec {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reads and writes the "moment" of an SQL job. Older releases read these names. No state. */
+/* Reads and writes the "moment" of an SQL job. Its names are a stored format. No state. */
 #include "sql/text/stored_moment.h"
 
 #include <string.h>

@@ -151,7 +151,7 @@ static void encode_table(struct dr_str *s, const struct dr_table *table)
         DR_TABLE_ROUTING, "rf", (json_int_t)t->rf, "shards", encode_shards(t), "state",
         dr_table_state_name(t->state), "uuid", t->uuid, "version", (json_int_t)t->version, "what",
         t->what);
-    if (t->generation > 0) { /* version 0.2 refuses the field, and would misname the shards */
+    if (t->generation > 0) {
         dr_json_put(&j, "generation", json_integer(t->generation));
     }
     dr_snapshot_add(s, j);
