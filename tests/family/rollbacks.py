@@ -42,7 +42,7 @@ def plan(site, *options):
 
 
 def warnings(site, *options):
-    return " ".join(line["text"] for line in plan(site, *options)["scope"] if line["label"] == "warning")
+    return " ".join(warning["message"] for warning in plan(site, *options)["warnings"])
 
 
 @case(*ALL)

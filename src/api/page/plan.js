@@ -7,11 +7,7 @@ import {isRestore, notRestoredTable, troubleFigures} from './outcome.js';
 
 const EXAMPLES_SHOWN = 3;
 
-// A plan that was stored by 0.4.0 or earlier has only texts.
-const warningsOf = plan => plan?.warnings ?? plan?.plan_warnings ?? [
-  ...(plan?.parts ?? []).filter(part => part.warning).map(({collection, warning}) => ({collection, message: warning})),
-  ...(plan?.scope ?? []).filter(line => line.label === 'warning').map(line => ({message: line.text})),
-];
+const warningsOf = plan => plan?.warnings ?? plan?.plan_warnings ?? [];
 
 function warningFact({code, collection, message, risk, hint}) {
   const label = hint && {service: 'Hint', none: 'Note'}[risk];
@@ -20,7 +16,7 @@ function warningFact({code, collection, message, risk, hint}) {
 }
 
 export const scopeFacts = plan => facts([
-  ...(plan?.scope ?? []).filter(line => line.label !== 'warning').map(({label, text}) => [label === 'hold' ? 'Grace period' : title(label), text && h('span.written', withPlainKind(text))]),
+  ...(plan?.scope ?? []).map(({label, text}) => [label === 'hold' ? 'Grace period' : title(label), text && h('span.written', withPlainKind(text))]),
   ...warningsOf(plan).map(warningFact),
 ]);
 

@@ -10,6 +10,7 @@
 #include "engine/encryption/encryption.h"
 #include "engine/operation/parts.h"
 #include "engine/operation/steer.h"
+#include "engine/plan/upgrade.h"
 
 static enum dr_code parse_stored(const char *name, const char *text, json_t **out,
                                  struct dr_err *err)
@@ -35,7 +36,9 @@ enum dr_code dr_job_read_summary(struct dr_queue *q, int64_t op_id, json_t **out
     *out = nullptr;
     DR_TRY(dr_queue_texts(q, op_id, nullptr, &text, nullptr, err));
     DR_TRY(dr_encryption_complete(q, op_id, &text, nullptr, err));
-    return parse_stored("stored summary", text, out, err);
+    DR_TRY(parse_stored("stored summary", text, out, err));
+    dr_plan_upgrade_summary(*out);
+    return DR_OK;
 }
 
 static enum dr_code check_kept(const struct dr_op *op, struct dr_err *err)

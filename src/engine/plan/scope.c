@@ -181,8 +181,7 @@ void dr_plan_print_scope(const json_t *scope, const char *only_label, struct dr_
 {
     DR_JSON_EACH (line, scope) {
         const char *label = dr_json_get_string(line, "label");
-        if (only_label == nullptr ? strcmp(label, "warning") != 0
-                                  : strcmp(label, only_label) == 0) {
+        if (only_label == nullptr || strcmp(label, only_label) == 0) {
             print_after("", shown_label(label), out);
             const char *text = dr_json_get_string(line, "text");
             const char *lead = strcmp(label, "where") == 0 ? " " : ": ";

@@ -54,33 +54,8 @@ struct dr_warnings *dr_plan_warnings(const struct dr_plan *p, struct dr_arena *a
 void plan_put_scope(const struct dr_plan *p, json_t **summary)
 {
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(BLOCK_BYTES);
-    const struct dr_warnings *list = dr_plan_warnings(p, arena);
-    json_t *scope = json_deep_copy(p->scope);
-    for (const struct dr_warning *w = dr_warnings_first(list); w != nullptr; w = w->next) {
-        if (w->collection == nullptr) { /* where clients of earlier releases look for it */
-            dr_json_push(&scope, json_pack("{s:s, s:s, s:s*}", "label", "warning", "text", w->text,
-                                           "accept", w->accept));
-        }
-    }
-    dr_json_put(summary, "scope", scope);
-    dr_json_put(summary, "warnings", dr_warnings_to_json(list));
-}
-
-/* Up to 0.4.0, a summary had only texts: in its parts, and as lines of its scope. */
-static void add_uncoded(struct dr_warnings *list, const json_t *lines)
-{
-    DR_JSON_EACH (line, lines) {
-        const bool is_labelled = strcmp(dr_json_get_string(line, "label"), "warning") == 0;
-        const bool is_skipped = !is_labelled && dr_json_get_count(line, "steps") == 0;
-        const struct dr_warning w = {.code = is_skipped ? DR_WARN_SKIPPED : DR_WARN_OTHER,
-                                     .text =
-                                         dr_json_get_text(line, is_labelled ? "text" : "warning"),
-                                     .collection = dr_json_get_text(line, "collection"),
-                                     .accept = dr_json_get_text(line, "accept")};
-        if (w.text != nullptr) {
-            dr_warnings_add(list, &w);
-        }
-    }
+    dr_json_put(summary, "scope", json_deep_copy(p->scope));
+    dr_json_put(summary, "warnings", dr_warnings_to_json(dr_plan_warnings(p, arena)));
 }
 
 struct dr_warnings *dr_plan_stored_warnings(const json_t *summary, struct dr_arena *a)
@@ -89,10 +64,6 @@ struct dr_warnings *dr_plan_stored_warnings(const json_t *summary, struct dr_are
     const json_t *records = json_object_get(summary, DR_PLAN_WARNINGS_KEY);
     records = records != nullptr ? records : json_object_get(summary, "warnings");
     dr_warnings_add_json(list, records);
-    if (records == nullptr) {
-        add_uncoded(list, json_object_get(summary, "parts"));
-        add_uncoded(list, json_object_get(summary, "scope"));
-    }
     return list;
 }
 

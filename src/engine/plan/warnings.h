@@ -19,7 +19,7 @@ enum dr_warning_choice {
 /* Those of the job and of all parts, or of one part. */
 struct dr_warnings *dr_plan_warnings(const struct dr_plan *p, struct dr_arena *a);
 struct dr_warnings *dr_plan_part_warnings(const struct dr_plan_part *part, struct dr_arena *a);
-/* `summary` may be NULL, or of any release. */
+/* `summary` may be NULL. */
 struct dr_warnings *dr_plan_stored_warnings(const json_t *summary, struct dr_arena *a);
 /* Prints a line for each, which begins with `prefix`. */
 void dr_plan_print_warnings(const json_t *summary, enum dr_warning_choice choice,

@@ -25,7 +25,7 @@ hold_s='[.step_list[].query | fromjson | .hold_s // empty]'
 expect_json 0 "is in seconds" "$hold_s == [7]" -- "$drover" table drop logs --hold 7 --dry-run
 expect 3 "and named before the question" "$bare" -- "$drover" table drop logs --hold 7
 expect_json 0 "a hold with a unit" "$hold_s == [604800]" -- "$drover" table drop logs --hold 1w --dry-run
-holds "needs no warning" 'all(.scope[]; .label != "warning")'
+holds "needs no warning" '.warnings == []'
 expect 0 "a bare age" '^warning: --older-than 30\b.*\b30s\b' -- "$drover" cleanup --older-than 30 --dry-run
 
 # --- lists ---

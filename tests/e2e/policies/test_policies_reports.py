@@ -169,7 +169,8 @@ def a_store_without_items_to_delete_is_a_quiet_night(site):
         redis.many([("HSET", "u:1", "at", 1500000000), ("HSET", "u:2", "name", "open")])
         assert site.run()["items"] == 1
         assert site.run()["succeeded"]
-        assert "warning" in {line["label"] for line in site.policy("plan", "p")["policies"][0]["plan"]["scope"]}
+        assert any(warning["collection"] is None
+                   for warning in site.policy("plan", "p")["policies"][0]["plan"]["warnings"])
 
 
 @case("sqlite")

@@ -124,7 +124,7 @@ marks_and_odd_names() {
     cli mset 'stats/{service:1006}/cinstance:a/b/metric:m/eternity' 1 'stats/{service:1006}/cinstances' 1 \
         'stats/{service:1006}/cinstance:cinstances/metric:m/day:20190101' 1 >/dev/null
     fresh
-    expect_json 0 "the plan counts odd names" 'any(.scope[]; .label == "warning" and (.text | test("\\b4\\b")))' -- \
+    expect_json 0 "the plan counts odd names" 'any(.warnings[]; .message | test("\\b4\\b"))' -- \
         purge "$plain" --marked --dry-run
     odd_key='stats/.service:1006./cinstance'
     expect 0 "they hold up only themselves, and odd keys are counted" "\b[2-4]\b.*$odd_key" -- purge "$plain" --marked # SCAN may repeat a key

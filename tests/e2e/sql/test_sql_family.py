@@ -430,7 +430,7 @@ def test_a_user_who_sees_all_foreign_keys_is_not_warned_and_may_run_triggers(sit
     site.sql("CREATE TRIGGER touch BEFORE INSERT ON items FOR EACH ROW SET NEW.note = NEW.note")
     before = site.content()
     plan = json.loads(site.purge(*LEFT, "--allow-triggers", "--dry-run", "--json"))
-    same([line for line in plan["scope"] if "PROCESS" in line["text"]], [])
+    assert "PROCESS" not in json.dumps([plan["scope"], plan["warnings"]]), plan
     site.purge(*LEFT, "--allow-triggers")
     assert site.report()["erased"] == 40 and "not_checked" not in site.report()["certificate"]
     roll_back(site, before)
@@ -704,8 +704,8 @@ def plan_of_user(site, user, *options):
 
 def warned_of(plan):
     """The columns that each warning about a nullable key names."""
-    return [re.findall(r"\w+\.\w+", line["text"]) for line in plan["scope"]
-            if line["label"] == "warning" and "subject erase" in line["text"]]
+    return [re.findall(r"\w+\.\w+", warning["message"]) for warning in plan["warnings"]
+            if "subject erase" in warning["message"]]
 
 
 @case("sqlite", long=("sqlite", "postgres"))

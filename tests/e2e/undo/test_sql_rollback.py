@@ -164,8 +164,8 @@ def orphans_are_archived_on_request_and_come_back_with_their_parent(db):
                         (("tenant", "drop", *place, "--yes"), 20)):
         shutil.rmtree(db.data, ignore_errors=True)
         assert "--allow-rejected" in db.drover(*words, "--dry-run", code=0 if db.kind == "postgres" else REFUSED)
-        scope = json.JSONDecoder().raw_decode(db.drover(*words, "--allow-misfits", "--dry-run", "--json"))[0]["scope"]
-        assert any(line["label"] == "warning" and "sale" in line["text"] for line in scope), scope
+        plan = json.JSONDecoder().raw_decode(db.drover(*words, "--allow-misfits", "--dry-run", "--json"))[0]
+        assert any("sale" in warning["message"] for warning in plan["warnings"]), plan
         db.drover(*words, "--allow-misfits")
         assert len(db.rows("sale")) == 20 - rows, words
         db.drover("archive", "find", "--table", "sale", "--key", "1")
