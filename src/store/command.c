@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "base/json.h"
-#include "base/json_scan.h"
 #include "store/handle.h"
 
 constexpr size_t DATE_BYTES = 40;
@@ -130,8 +129,8 @@ static void read_fields(struct dr_jr *r, struct dr_arena *a, struct dr_store_com
     (void)dr_jr_i64(r, "until", c->action == DR_DO_WAIT_UNTIL, 0, INT64_MAX, &c->until);
 }
 
-static enum dr_code read_line(const char **at, enum dr_legacy_form legacy, struct dr_arena *a,
-                              struct dr_store_command *c, struct dr_err *err)
+static enum dr_code read_line(const char **at, struct dr_arena *a, struct dr_store_command *c,
+                              struct dr_err *err)
 {
     DR_AUTO(json) json_t *line = nullptr;
     struct dr_jr r;
@@ -139,11 +138,7 @@ static enum dr_code read_line(const char **at, enum dr_legacy_form legacy, struc
     DR_TRY(dr_json_parse("command", *at, bytes, &line, err));
     *at += bytes;
     dr_jr_init(&r, line, "command", err);
-    if (legacy == DR_LEGACY_MONGODB) {
-        dr_store_legacy_line(&r, a, c);
-    } else {
-        read_fields(&r, a, c);
-    }
+    read_fields(&r, a, c);
     return dr_jr_finish(&r);
 }
 
@@ -194,22 +189,16 @@ static bool is_valid(const struct dr_store_command *c)
     return false;
 }
 
-enum dr_code dr_store_command_decode(const char *text, enum dr_legacy_form legacy,
-                                     struct dr_arena *a, struct dr_store_command **first_out,
-                                     struct dr_err *err)
+enum dr_code dr_store_command_decode(const char *text, struct dr_arena *a,
+                                     struct dr_store_command **first_out, struct dr_err *err)
 {
-    static const char between[] = " \t\r\n;";
+    static const char between[] = " \t\r\n";
     struct dr_store_command **link = first_out;
     *first_out = nullptr;
-    if (dr_json_scan_has_key(text, "action")) {
-        legacy = DR_LEGACY_NONE;
-    }
     for (const char *at = text + strspn(text, between); *at != '\0'; at += strspn(at, between)) {
         const char *start = at;
         struct dr_store_command c = {};
-        DR_TRY(legacy == DR_LEGACY_NONE || legacy == DR_LEGACY_MONGODB
-                   ? read_line(&at, legacy, a, &c, err)
-                   : dr_store_legacy_text(&at, legacy, a, &c, err));
+        DR_TRY(read_line(&at, a, &c, err));
         if (!is_valid(&c)) {
             return dr_fail(err, DR_INPUT, "command %.120s: a name is missing or not allowed for %s",
                            start, action_names[c.action]);

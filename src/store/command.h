@@ -54,24 +54,13 @@ struct dr_store_command {
     struct dr_store_command *next; /* set by the decoder: the step's next command */
 };
 
-/* How to read commands that version 0.1 stored as text; see command_legacy.c. */
-enum dr_legacy_form {
-    DR_LEGACY_NONE,
-    DR_LEGACY_SQLITE,
-    DR_LEGACY_MARIADB,
-    DR_LEGACY_POSTGRES,
-    DR_LEGACY_REDIS,
-    DR_LEGACY_MONGODB,
-};
-
 /* Appends one command, on a new line if `out` is not empty. */
 void dr_store_command_encode(const struct dr_store_command *c, struct dr_str *out);
 /* The same as a text in the arena. */
 const char *dr_store_command_text(const struct dr_store_command *c, struct dr_arena *a);
 /* Reads and validates all commands of a step into the arena. DR_INPUT or DR_REFUSED if any of them
  * is malformed, so none runs unless all are understood. */
-DR_MUST enum dr_code dr_store_command_decode(const char *text, enum dr_legacy_form legacy,
-                                             struct dr_arena *a,
+DR_MUST enum dr_code dr_store_command_decode(const char *text, struct dr_arena *a,
                                              struct dr_store_command **first_out,
                                              struct dr_err *err);
 

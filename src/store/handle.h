@@ -16,9 +16,3 @@ struct dr_store {
 /* An optional field of a command, copied into the arena. A failure is recorded in `r`. */
 char *dr_store_read_text(struct dr_jr *r, const char *key, struct dr_arena *a);
 const char *dr_store_read_document(struct dr_jr *r, const char *key, struct dr_arena *a);
-
-/* command_legacy.c: one SQL statement or Redis command, moving *at past it; one MongoDB line. */
-DR_MUST enum dr_code dr_store_legacy_text(const char **at, enum dr_legacy_form form,
-                                          struct dr_arena *a, struct dr_store_command *out,
-                                          struct dr_err *err);
-void dr_store_legacy_line(struct dr_jr *r, struct dr_arena *a, struct dr_store_command *out);

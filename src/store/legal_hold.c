@@ -283,7 +283,7 @@ enum dr_code dr_store_guard_legal_commands(struct dr_store *s, const char *text,
         return DR_OK;
     }
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
-    DR_TRY(dr_store_command_decode(text, s->ops->legacy, a, &c, err));
+    DR_TRY(dr_store_command_decode(text, a, &c, err));
     for (; c != nullptr; c = c->next) {
         DR_TRY(guard_command(s, c, a, err));
     }

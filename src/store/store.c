@@ -299,11 +299,11 @@ enum dr_code dr_store_check_undo(struct dr_store *s, const struct dr_range *rang
     return s->ops->check_undo == nullptr ? DR_OK : s->ops->check_undo(s->impl, range, check, err);
 }
 
-static enum dr_code decode(const struct dr_store *s, const char *text, struct dr_arena **arena_out,
+static enum dr_code decode(const char *text, struct dr_arena **arena_out,
                            struct dr_store_command **first_out, struct dr_err *err)
 {
     *arena_out = dr_arena_create(COMMAND_BLOCK_BYTES);
-    return dr_store_command_decode(text, s->ops->legacy, *arena_out, first_out, err);
+    return dr_store_command_decode(text, *arena_out, first_out, err);
 }
 
 enum dr_code dr_store_command(struct dr_store *s, const char *node, const char *text,
@@ -321,7 +321,7 @@ enum dr_code dr_store_recreate(struct dr_store *s, const char *node, const char 
     if (s->ops->run == nullptr) {
         return s->ops->command(s->impl, node, text, err);
     }
-    DR_TRY(decode(s, text, &a, &c, err));
+    DR_TRY(decode(text, &a, &c, err));
     for (; c != nullptr && c->action == DR_DO_WAIT_UNTIL; c = c->next) {
         DR_TRY(dr_store_wait_until(c->until, dr_wall_now(), err));
     }
@@ -338,7 +338,7 @@ static enum dr_code check_commands(struct dr_store *s, const char *node, const c
 {
     DR_AUTO(arena) struct dr_arena *a = nullptr;
     struct dr_store_command *c = nullptr;
-    DR_TRY(decode(s, text, &a, &c, err));
+    DR_TRY(decode(text, &a, &c, err));
     for (; c != nullptr && s->ops->can_run != nullptr; c = c->next) {
         if (c->action != DR_DO_WAIT_UNTIL) {
             DR_TRY(s->ops->can_run(s->impl, node, c, is_now, err));

@@ -197,7 +197,7 @@ struct dr_range {
     bool allows_triggers;         /* otherwise an erase that would run one is refused */
     bool undoes_without_triggers; /* a rollback may lock the table to disable its triggers */
     bool allows_misfits;          /* otherwise items that could not be put back stay */
-    bool keeps_partition; /* `partition` is only emptied. Older releases refuse such a range */
+    bool keeps_partition;         /* `partition` is only emptied */
     /* JSON text in the adapter's own words: the one partition that is erased, as a whole
      * (store/partition.h); or NULL. */
     const char *partition;
@@ -418,7 +418,6 @@ struct dr_store_ops {
     /* Whether `run` would accept this command; see dr_store_check. */
     enum dr_code (*can_run)(void *impl, const char *node, const struct dr_store_command *c,
                             bool is_now, struct dr_err *err);
-    enum dr_legacy_form legacy;
     /* Instead of `run`, for a store that has commands of its own. */
     enum dr_code (*command)(void *impl, const char *node, const char *text, struct dr_err *err);
     /* Writes an operation's progress into the store; see dr_store_publish. Optional. */

@@ -24,6 +24,7 @@
 #include "base/sqlite.h"
 #include "store/handle.h"
 #include "support/asserts.h"
+#include "support/statements.h"
 
 static char folder[64];
 static const struct dr_store_ops *ops;
@@ -34,7 +35,7 @@ static DR_UNUSED enum dr_code run_command(void *impl, const char *node, const ch
                                           struct dr_err *e)
 {
     struct dr_store store = {.ops = ops, .impl = impl};
-    return dr_store_command(&store, node, text, e);
+    return run_statements(&store, "sqlite", node, text, e);
 }
 
 static DR_UNUSED int make_folder(void **state)

@@ -76,12 +76,14 @@ static bool has_member(void)
     return number(servers, "SISMEMBER marked shop") == 1;
 }
 
+#define MEMBER(change) "{\"action\":\"" change "_member\",\"set\":\"marked\",\"member\":\"shop\"}"
+
 #define REDIS_FIXTURE                                                                              \
     .store = "redis", .start = start, .stop = stop, .prefix = "", .database = "db0",               \
     .collection = "db0.keys", .plain_node = servers[0].name, .make = make_rows, .url = url,        \
     .put = put_row, .remove = remove_row, .has = has_row, .count = count_rows,                     \
-    .id = conform_id_in_text, .spec = spec_of, .order_count = 60, .command = "SADD marked shop",   \
-    .undo_command = "SREM marked shop", .is_command_done = has_member
+    .id = conform_id_in_text, .spec = spec_of, .order_count = 60, .command = MEMBER("add"),        \
+    .undo_command = MEMBER("remove"), .is_command_done = has_member
 
 const struct conform_fixture conform_redis_strings = {.name = "redis, strings", REDIS_FIXTURE};
 const struct conform_fixture conform_redis_hashes = {.name = "redis, hashes", REDIS_FIXTURE};

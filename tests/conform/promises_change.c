@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "conform/conform.h"
 #include "store/identity.h"
+#include "support/statements.h"
 
 constexpr int ALLOCATIONS_MAX = 20000;
 
@@ -540,7 +541,7 @@ static void malformed_items_change_nothing(void **state)
 static void command_all(struct conform *c, const char *text)
 {
     for (uint32_t i = 0; i < c->survey->node_count; i++) {
-        assert_ok(c, dr_store_command(c->s, c->survey->node[i], text, &c->err));
+        assert_ok(c, run_statements(c->s, c->f->store, c->survey->node[i], text, &c->err));
     }
 }
 

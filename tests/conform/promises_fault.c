@@ -12,6 +12,7 @@
 #include "base/secret.h"
 #include "store/fault/fault_store.h"
 #include "support/asserts.h"
+#include "support/statements.h"
 
 static char url[512]; /* of the handle that open_with() made */
 
@@ -129,7 +130,7 @@ static void every_op_answers_the_code_asked_for(void **state)
     assert_int_equal(tally.same, c->batch->count);
     assert_ok(c, erase_batch(c, &tally));
     assert_ok(c, dr_store_restore(c->s, &range, c->batch, &tally, &c->err));
-    assert_ok(c, dr_store_command(c->s, node, "drop index x", &c->err));
+    assert_ok(c, run_statements(c->s, c->f->store, node, "drop index x", &c->err));
     assert_ok(c, dr_store_epoch(c->s, range.collection, &number, &c->err));
     assert_ok(c, dr_store_count(c->s, &range, &number, &c->err));
     assert_ok(c, dr_store_survey(c->s, c->f->database, nullptr, &survey, &c->err));

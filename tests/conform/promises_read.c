@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "conform/conform.h"
+#include "support/statements.h"
 
 static uint32_t seen[CONFORM_ROWS_MAX];
 
@@ -244,8 +245,9 @@ static void unknown_nodes_are_refused(void **state)
     conform_read(c, &range, 10, true);
     range.node = "nowhere";
     assert_true(is_not_known(dr_store_health(c->s, "nowhere", &health, &c->err)));
-    assert_true(conform_exemption(c->f, "commands") != nullptr ||
-                is_not_known(dr_store_command(c->s, "nowhere", "drop index x", &c->err)));
+    assert_true(
+        conform_exemption(c->f, "commands") != nullptr ||
+        is_not_known(run_statements(c->s, c->f->store, "nowhere", "drop index x", &c->err)));
     assert_true(is_not_known(dr_store_count(c->s, &range, &rows, &c->err)));
     assert_true(is_not_known(dr_store_probe(c->s, &range, c->batch, &tally, &c->err)));
     assert_true(is_not_known(dr_store_erase(c->s, &range, c->batch, &tally, &c->err)));

@@ -2,6 +2,9 @@
 /* Turns a new queue into one of an older version. */
 #pragma once
 
+#include <signal.h>
+#include <sys/wait.h>
+
 #include "engine/queue/db/queue_private.h"
 #include "engine/queue_help.h"
 
@@ -32,13 +35,48 @@ static void undo_script(struct rig *r, const char *line)
     }
 }
 
-/* Closes the queue and gives it the schema of drover 0.2.0. */
-static DR_UNUSED void downgrade_to_4(struct rig *r)
+/* Closes the queue and gives it the schema of drover 0.6.0. */
+static DR_UNUSED void downgrade_to_12(struct rig *r)
 {
+    if (is_on_postgres()) {
+        raw_exec(
+            r, "ALTER TABLE {schema}.operations ADD COLUMN is_uid_used INTEGER NOT NULL DEFAULT 1;"
+               "UPDATE shared_state SET schema_version=12");
+    }
     dr_queue_close(r->q);
     r->q = nullptr;
-    for (int version = DROVER_FORMAT - 1; version >= 4; version--) {
+    if (is_on_postgres()) {
+        return;
+    }
+    for (enum dr_step_status status = 0; status < DR_S_COUNT; status++) {
+        DR_AUTO(free)
+        char *sql = dr_asprintf("ALTER TABLE operations RENAME COLUMN steps_%s TO c%d",
+                                dr_step_status_name(status), (int)status);
+        raw_exec(r, sql);
+    }
+    raw_exec(r, "ALTER TABLE operations ADD COLUMN is_uid_used INTEGER NOT NULL DEFAULT 1;"
+                "PRAGMA user_version=12");
+}
+
+/* The same with the schema of drover 0.2.0. */
+static DR_UNUSED void downgrade_to_4(struct rig *r)
+{
+    downgrade_to_12(r);
+    for (int version = 11; version >= 4; version--) {
         undo_script(r, dr_q_migration(version));
     }
     raw_exec(r, "PRAGMA user_version=4");
+}
+
+static DR_UNUSED void kill_during_open(struct rig *r, const char *fault)
+{
+    int status = 0;
+    const pid_t child = fork();
+    assert_true(child >= 0);
+    if (child == 0) {
+        dr_fault_arm(fault);
+        _exit((int)dr_queue_open(r->dir, true, &r->q, nullptr));
+    }
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_true(WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL);
 }

@@ -2,9 +2,6 @@
 /* labels: core quick */
 /* The queue decides by fields, whatever the sentences say, and converts the sentences of older
  * versions once. */
-#include <signal.h>
-#include <sys/wait.h>
-
 #include "base/json_scan.h"
 #include "engine/operation/explain.h"
 #include "engine/operation/show.h"
@@ -227,42 +224,6 @@ static void the_sentences_of_the_first_release_are_converted(void **state)
     assert_int_equal(op_of(r, 1).pause_cause, DR_CAUSE_DRIFT);
     assert_int_equal(run_all(r), 6);
     free_rig(r);
-}
-
-static void what_an_old_daemon_writes_after_the_upgrade_is_converted(void **state)
-{
-    (void)state;
-    struct rig *r = make_old_rig();
-    struct dr_sqlite daemon = {};
-    char path[96];
-    (void)snprintf(path, sizeof path, "%s/queue.db", r->dir);
-    OK(r, dr_sqlite_open(&daemon, path, 0, 5000, &r->err));
-    OK(r, dr_sqlite_exec(&daemon, "UPDATE operations SET waiting='s1: busy'", &r->err));
-    open_as_guest(r);
-    OK(r, dr_sqlite_exec(&daemon, old_rows, &r->err));
-    dr_sqlite_close(&daemon);
-    expect_converted(r);
-
-    /* The next owner's sentences are not read. */
-    OK(r, dr_queue_own(r->q, &r->err));
-    OK(r, dr_queue_pause_at_limit(r->q, 3, DR_CAUSE_DRIFT, "max_items reached: no", &r->err));
-    assert_int_equal(op_of(r, 3).pause_cause, DR_CAUSE_DRIFT);
-    assert_int_equal(op_of(r, 1).pause_cause, DR_CAUSE_MAX_ITEMS);
-    assert_int_equal(op_of(r, 4).waiting_cause, DR_CAUSE_NONE);
-    free_rig(r);
-}
-
-static void kill_during_open(struct rig *r, const char *fault)
-{
-    int status = 0;
-    const pid_t child = fork();
-    assert_true(child >= 0);
-    if (child == 0) {
-        dr_fault_arm(fault);
-        _exit((int)dr_queue_open(r->dir, true, &r->q, nullptr));
-    }
-    assert_int_equal(waitpid(child, &status, 0), child);
-    assert_true(WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL);
 }
 
 static void expect_version_4(struct rig *r)
@@ -493,7 +454,6 @@ int main(void)
         cmocka_unit_test(a_note_gains_its_code_and_never_loses_it),
         cmocka_unit_test(old_sentences_are_converted_once),
         cmocka_unit_test(the_sentences_of_the_first_release_are_converted),
-        cmocka_unit_test(what_an_old_daemon_writes_after_the_upgrade_is_converted),
         cmocka_unit_test(an_upgrade_that_is_killed_or_fails_changes_nothing),
         cmocka_unit_test(a_new_file_has_the_columns_of_an_upgraded_one),
         cmocka_unit_test(answers_say_why_an_operation_waits_or_is_paused),

@@ -4,26 +4,26 @@
 #include "adapters/manticore/manticore_private.h"
 #include "fuzz/harness.h"
 
-static struct manticore_table rebuild(const struct fuzz_input *in, const struct manticore_table *t,
-                                      const char *first_column)
+static struct dr_manticore_table
+rebuild(const struct fuzz_input *in, const struct dr_manticore_table *t, const char *first_column)
 {
-    struct manticore_table again;
+    struct dr_manticore_table again;
     struct dr_err err = {};
     const char *text = dr_arena_printf(in->arena, "CREATE TABLE %s (%s%s) %s", t->name,
                                        first_column, t->columns, t->options);
-    must_succeed(manticore_table_parse(text, in->arena, &again, &err), &err);
+    must_succeed(dr_manticore_table_parse(text, in->arena, &again, &err), &err);
     return again;
 }
 
 FUZZ_HARNESS(manticore_table, 3000)
 {
-    struct manticore_table t;
+    struct dr_manticore_table t;
     struct dr_err err = {};
-    if (!is_ok(manticore_table_parse(in->text, in->arena, &t, &err), &err)) {
+    if (!is_ok(dr_manticore_table_parse(in->text, in->arena, &t, &err), &err)) {
         return false;
     }
-    const struct manticore_table again = rebuild(in, &t, "");
-    const struct manticore_table wider = rebuild(in, &t, "one_more float, ");
+    const struct dr_manticore_table again = rebuild(in, &t, "");
+    const struct dr_manticore_table wider = rebuild(in, &t, "one_more float, ");
     must_equal(again.name, t.name);
     must_equal(again.columns, t.columns);
     must_equal(again.options, t.options);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* labels: core quick */
-/* The promises of store/command.h, also for the commands that version 0.1 stored. */
+/* The promises of store/command.h and store/command_upgrade.h. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "store/command.h"
+#include "store/command_upgrade.h"
 
 static struct dr_err err;
 static struct dr_arena *arena;
@@ -28,10 +29,11 @@ static int tear_down(void **state)
     return 0;
 }
 
-static const struct dr_store_command *decode(enum dr_legacy_form form, const char *text)
+static const struct dr_store_command *decode(const char *url, const char *text)
 {
     struct dr_store_command *c = nullptr;
-    if (dr_store_command_decode(text, form, arena, &c, &err) != DR_OK) {
+    if (dr_store_command_decode(dr_store_upgrade_commands(url, text, arena), arena, &c, &err) !=
+        DR_OK) {
         fail_msg("%s: %s", text, err.msg);
     }
     return c;
@@ -43,8 +45,7 @@ static void any_name_reads_back_as_written(void **state)
     static const char *const names[] = {"t", "a\"b;\n\\'", "gr\xc3\xbcn", "caf\xe9 100%"};
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         const struct dr_store_command c = {.action = DR_DO_DROP_TABLE, .table = names[i]};
-        const struct dr_store_command *back =
-            decode(DR_LEGACY_SQLITE, dr_store_command_text(&c, arena));
+        const struct dr_store_command *back = decode("sqlite:", dr_store_command_text(&c, arena));
         assert_int_equal(back->action, c.action);
         assert_string_equal(back->table, names[i]);
         assert_null(back->schema);
@@ -52,33 +53,36 @@ static void any_name_reads_back_as_written(void **state)
     }
 }
 
-static void assert_same(enum dr_legacy_form form, const char *old, const char *encoded)
+static void assert_same(const char *url, const char *old, const char *encoded)
 {
-    assert_string_equal(dr_store_command_text(decode(form, old), arena), encoded);
-    assert_string_equal(dr_store_command_text(decode(form, encoded), arena), encoded);
+    struct dr_store_command *c = nullptr;
+    assert_int_equal(dr_store_command_decode(old, arena, &c, &err), DR_INPUT);
+    assert_string_equal(dr_store_upgrade_commands(url, old, arena), encoded);
+    assert_ptr_equal(dr_store_upgrade_commands(url, encoded, arena), encoded);
+    assert_string_equal(dr_store_command_text(decode(url, encoded), arena), encoded);
 }
 
 static void released_commands_keep_their_meaning(void **state)
 {
     (void)state;
-    assert_same(DR_LEGACY_POSTGRES, "ALTER TABLE \"s\"\"x\".\"t a\" RENAME TO \"t a_drover_hold\"",
+    assert_same("postgres:", "ALTER TABLE \"s\"\"x\".\"t a\" RENAME TO \"t a_drover_hold\"",
                 "{\"action\":\"rename\",\"schema\":\"s\\\"x\",\"table\":\"t a\",\"to\":\"t "
                 "a_drover_hold\"}");
-    assert_same(DR_LEGACY_SQLITE, "DROP HELD TABLE \"main\".\"t_drover_hold\"",
+    assert_same("sqlite:", "DROP HELD TABLE \"main\".\"t_drover_hold\"",
                 "{\"action\":\"drop_held\",\"schema\":\"main\",\"table\":\"t_drover_hold\"}");
-    assert_same(DR_LEGACY_MARIADB, "TRUNCATE TABLE \"main\".\"t\"",
+    assert_same("mariadb:", "TRUNCATE TABLE \"main\".\"t\"",
                 "{\"action\":\"truncate\",\"schema\":\"main\",\"table\":\"t\"}");
-    assert_same(DR_LEGACY_SQLITE, "HOLD UNTIL 1700000000123",
+    assert_same("sqlite:", "HOLD UNTIL 1700000000123",
                 "{\"action\":\"hold\",\"until\":1700000000123}");
-    assert_same(DR_LEGACY_SQLITE, "CREATE INDEX IF NOT EXISTS \"i\" ON \"a.b\"(\"c\")",
+    assert_same("sqlite:", "CREATE INDEX IF NOT EXISTS \"i\" ON \"a.b\"(\"c\")",
                 "{\"action\":\"create_index\",\"table\":\"a.b\",\"index\":\"i\",\"column\":\"c\"}");
-    assert_same(DR_LEGACY_MARIADB, "DROP INDEX IF EXISTS \"i\"",
+    assert_same("mariadb:", "DROP INDEX IF EXISTS \"i\"",
                 "{\"action\":\"drop_index\",\"index\":\"i\"}");
-    assert_same(DR_LEGACY_REDIS, "SREM s \"b\\x22 x\"",
+    assert_same("redis:", "SREM s \"b\\x22 x\"",
                 "{\"action\":\"remove_member\",\"set\":\"s\",\"member\":\"b\\\" x\"}");
-    assert_same(DR_LEGACY_MONGODB, "{\"drop_if_empty\":\"d.a.b\"}",
+    assert_same("mongodb:", "{\"drop_if_empty\":\"d.a.b\"}",
                 "{\"action\":\"drop_table\",\"schema\":\"d\",\"table\":\"a.b\"}");
-    assert_same(DR_LEGACY_MONGODB, "{\"db\":\"d\",\"command\":{\"z\":1,\"a\":2}}",
+    assert_same("mongodb:", "{\"db\":\"d\",\"command\":{\"z\":1,\"a\":2}}",
                 "{\"action\":\"document\",\"schema\":\"d\",\"document\":{\"z\":1,\"a\":2}}");
 }
 
@@ -86,13 +90,13 @@ static void released_definitions_are_split_as_their_dialect_quotes(void **state)
 {
     (void)state;
     const struct dr_store_command *c =
-        decode(DR_LEGACY_POSTGRES, "CREATE SEQUENCE s.q;\nCREATE TABLE s.t (a text DEFAULT '\\');\n"
-                                   "CREATE UNIQUE INDEX i ON s.t USING btree (a)");
+        decode("postgres:", "CREATE SEQUENCE s.q;\nCREATE TABLE s.t (a text DEFAULT '\\');\n"
+                            "CREATE UNIQUE INDEX i ON s.t USING btree (a)");
     assert_string_equal(c->statement, "CREATE SEQUENCE s.q");
     assert_string_equal(c->next->statement, "CREATE TABLE s.t (a text DEFAULT '\\')");
     assert_string_equal(c->next->next->index, "i");
-    assert_null(decode(DR_LEGACY_MARIADB, "CREATE TABLE s.t (a text DEFAULT '\\';')")->next);
-    assert_null(decode(DR_LEGACY_SQLITE, "CREATE TABLE t([a;] -- it's; fine\n)")->next);
+    assert_null(decode("mariadb:", "CREATE TABLE s.t (a text DEFAULT '\\';')")->next);
+    assert_null(decode("sqlite:", "CREATE TABLE t([a;] -- it's; fine\n)")->next);
 }
 
 static void malformed_commands_and_drops_of_unheld_tables_are_refused(void **state)
@@ -118,7 +122,8 @@ static void malformed_commands_and_drops_of_unheld_tables_are_refused(void **sta
     };
     struct dr_store_command *c = nullptr;
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
-        if (dr_store_command_decode(bad[i], DR_LEGACY_SQLITE, arena, &c, &err) != DR_INPUT) {
+        assert_ptr_equal(dr_store_upgrade_commands("sqlite:", bad[i], arena), bad[i]);
+        if (dr_store_command_decode(bad[i], arena, &c, &err) != DR_INPUT) {
             fail_msg("accepted: %s", bad[i]);
         }
     }

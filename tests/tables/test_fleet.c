@@ -591,10 +591,11 @@ static void other_texts_go_to_the_nodes_own_store(void **state)
 {
     (void)state;
     make_world("n0");
-    must_run("n2", "CREATE TABLE t(a)");
+    must_run("n2",
+             "{\"action\":\"create_table\",\"table\":\"t\",\"statement\":\"CREATE TABLE t(a)\"}");
     assert_int_equal(ask_sql(2, "SELECT count(*) FROM t"), 0);
-    assert_int_equal(try_command("n2", "DELETE FROM t"), DR_REFUSED);
-    assert_int_equal(try_check("n2", "DELETE FROM t", false), DR_REFUSED);
+    assert_int_equal(try_command("n2", "DELETE FROM t"), DR_INPUT);
+    assert_int_equal(try_check("n2", "DELETE FROM t", false), DR_INPUT);
     assert_int_equal(try_command("catalog", "{\"fleet\":\"hold-until\",\"until\":99999999999999}"),
                      DR_BRAKED);
     must_run("catalog", "{\"fleet\":\"hold-until\",\"until\":1}");

@@ -60,11 +60,11 @@ static enum dr_code need_cluster(struct manticore_store *s, const char *name, bo
 /* --- tables ------------------------------------------------------------------------------------
  */
 enum dr_code manticore_table_wanted(const struct dr_manticore_command *c, struct dr_arena *a,
-                                    struct manticore_table *out, struct dr_err *err)
+                                    struct dr_manticore_table *out, struct dr_err *err)
 {
     bool is_wrapper = c->verb != DR_MC_CREATE_TABLE;
     const char *sql = dr_manticore_statement(c, a);
-    DR_TRY(manticore_table_parse(sql, a, out, err));
+    DR_TRY(dr_manticore_table_parse(sql, a, out, err));
     if (!manticore_is_blank(out->rest) || out->is_wrapper != is_wrapper ||
         (out->part_count > 0) != is_wrapper) {
         return dr_fail(err, DR_INPUT, "Manticore command \"%.200s\": not understood at \"%.60s\"",
@@ -76,8 +76,8 @@ enum dr_code manticore_table_wanted(const struct dr_manticore_command *c, struct
 static enum dr_code create_table(struct manticore_store *s, const struct dr_manticore_command *c,
                                  struct dr_arena *a, struct dr_err *err)
 {
-    const struct manticore_table *there = nullptr;
-    struct manticore_table wanted;
+    const struct dr_manticore_table *there = nullptr;
+    struct dr_manticore_table wanted;
     DR_TRY(manticore_table_wanted(c, a, &wanted, err));
     DR_TRY(manticore_table_read(s, c->table, a, &there, err));
     if (there == nullptr) {
@@ -94,7 +94,7 @@ static enum dr_code create_table(struct manticore_store *s, const struct dr_mant
 static enum dr_code drop_table(struct manticore_store *s, const struct dr_manticore_command *c,
                                struct dr_arena *a, struct dr_err *err)
 {
-    const struct manticore_table *there = nullptr;
+    const struct dr_manticore_table *there = nullptr;
     DR_TRY(manticore_table_read(s, c->table, a, &there, err));
     return there == nullptr ? DR_OK : manticore_send(s, c, a, err);
 }
@@ -334,7 +334,7 @@ static enum dr_code check_there(struct manticore_store *s, const struct dr_manti
         DR_TRY(need_cluster(s, c->cluster, false, a, &cluster, err));
     }
     if (c->verb == DR_MC_ALTER_ADD) {
-        const struct manticore_table *there = nullptr;
+        const struct dr_manticore_table *there = nullptr;
         DR_TRY(manticore_table_read(s, c->table, a, &there, err));
         if (there == nullptr) {
             return dr_fail(err, DR_NOT_FOUND, "Manticore node %s has no table %s to add", s->shown,
@@ -349,19 +349,12 @@ static enum dr_code read_next(const char **text, struct dr_arena *a,
                               struct dr_manticore_command *out, struct dr_err *err)
 {
     DR_AUTO(json) json_t *j = nullptr;
-    enum dr_code rc;
     *text += strspn(*text, " \t\r\n");
-    if (**text == '{') {
-        size_t bytes = strcspn(*text, "\n");
-        rc = dr_json_parse("Manticore command", *text, bytes, &j, err);
-        *text += bytes;
-    } else {
-        rc = manticore_legacy_statement(text, a, &j, err);
-    }
-    DR_TRY(rc);
-    DR_TRY(manticore_legacy_publish(&j, a, err));
+    const size_t bytes = strcspn(*text, "\n");
+    DR_TRY(dr_json_parse("Manticore command", *text, bytes, &j, err));
+    *text += bytes;
     DR_TRY(dr_manticore_decode(j, a, out, err));
-    struct manticore_table checked;
+    struct dr_manticore_table checked;
     return out->columns != nullptr ? manticore_table_wanted(out, a, &checked, err) : DR_OK;
 }
 

@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "shard_admin/manticore_command.h"
+#include "shard_admin/manticore_table.h"
 
 constexpr int MANTICORE_SQL_PORT = 9306;
 constexpr int64_t MANTICORE_CONNECT_S = 5;
@@ -28,33 +29,12 @@ struct manticore_store {
     char shown[MANTICORE_SHOWN_BYTES];
 };
 
-/* --- table.c: table definitions, pure --- */
+/* --- table.c: comparing table definitions, pure --- */
 
-struct manticore_table {
-    const char *name;
-    const char *columns; /* between the parentheses */
-    const char *options; /* the key='value' pairs behind them */
-    const char *rest;    /* what follows these in the parsed text */
-    bool is_wrapper;     /* it routes to shards and has no rows of its own */
-    uint32_t part_count;
-    const char **part; /* "local=..." and "agent=..." of a wrapper, sorted */
-};
-/* Reads a CREATE TABLE into the arena. DR_INPUT when it has no name or columns. */
-DR_MUST enum dr_code manticore_table_parse(const char *text, struct dr_arena *a,
-                                           struct manticore_table *out, struct dr_err *err);
 /* The same parts and columns, whatever their order, the aliases of types and the implicit id. */
-bool manticore_tables_equal(const struct manticore_table *a, const struct manticore_table *b);
+bool manticore_tables_equal(const struct dr_manticore_table *a, const struct dr_manticore_table *b);
 bool manticore_is_blank(const char *text);
 bool manticore_list_has(const char *list, const char *item); /* comma separated */
-
-/* --- legacy.c: the commands of older queues --- */
-
-/* Converts the statement at *text and moves *text behind it. DR_REFUSED for a statement that drover
- * does not use, DR_INPUT for a mistake in one that it does. */
-DR_MUST enum dr_code manticore_legacy_statement(const char **text, struct dr_arena *a, json_t **out,
-                                                struct dr_err *err);
-/* Replaces *j if it is a "publish" that holds a statement. */
-DR_MUST enum dr_code manticore_legacy_publish(json_t **j, struct dr_arena *a, struct dr_err *err);
 
 /* --- conn.c ------------------------------------------------------------------------------------
  */
@@ -116,7 +96,7 @@ DR_MUST enum dr_code manticore_cluster_of(struct manticore_store *s, const char 
                                           struct dr_err *err);
 /* *out NULL: there is no such table. */
 DR_MUST enum dr_code manticore_table_read(struct manticore_store *s, const char *table,
-                                          struct dr_arena *a, const struct manticore_table **out,
+                                          struct dr_arena *a, const struct dr_manticore_table **out,
                                           struct dr_err *err);
 /* data_dir and the address for peers; "" when the node does not say. */
 DR_MUST enum dr_code manticore_settings(struct manticore_store *s, struct dr_arena *a,
@@ -177,7 +157,7 @@ DR_MUST enum dr_code manticore_send(struct manticore_store *s, const struct dr_m
 /* The table that a command creates. DR_INPUT unless the user's columns and options make exactly one
  * definition of the kind that the verb names. */
 DR_MUST enum dr_code manticore_table_wanted(const struct dr_manticore_command *c,
-                                            struct dr_arena *a, struct manticore_table *out,
+                                            struct dr_arena *a, struct dr_manticore_table *out,
                                             struct dr_err *err);
 /* shard.c: what the commands {"manticore":...} do to tables. */
 DR_MUST enum dr_code manticore_publish(struct manticore_store *s,

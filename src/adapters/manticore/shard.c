@@ -4,7 +4,7 @@
 #include "adapters/manticore/manticore_private.h"
 
 static enum dr_code need_wrapper(const struct manticore_store *s,
-                                 const struct manticore_table *there, const char *table,
+                                 const struct dr_manticore_table *there, const char *table,
                                  struct dr_err *err)
 {
     return there->is_wrapper
@@ -38,8 +38,8 @@ static enum dr_code need_empty(struct manticore_store *s, const char *table, str
 enum dr_code manticore_publish(struct manticore_store *s, const struct dr_manticore_command *c,
                                struct dr_arena *a, struct dr_err *err)
 {
-    const struct manticore_table *there = nullptr;
-    struct manticore_table wanted;
+    const struct dr_manticore_table *there = nullptr;
+    struct dr_manticore_table wanted;
     DR_TRY(manticore_table_wanted(c, a, &wanted, err));
     DR_TRY(manticore_table_read(s, c->table, a, &there, err));
     if (there != nullptr) {
@@ -55,7 +55,7 @@ enum dr_code manticore_publish(struct manticore_store *s, const struct dr_mantic
 enum dr_code manticore_withdraw(struct manticore_store *s, const struct dr_manticore_command *c,
                                 struct dr_arena *a, struct dr_err *err)
 {
-    const struct manticore_table *there = nullptr;
+    const struct dr_manticore_table *there = nullptr;
     DR_TRY(manticore_table_read(s, c->table, a, &there, err));
     if (there == nullptr) {
         return DR_OK;
@@ -111,7 +111,7 @@ static enum dr_code need_other_copy(struct manticore_store *s, const char *node,
 static enum dr_code drop_copy(struct manticore_store *s, const struct dr_manticore_command *c,
                               const char *cluster, struct dr_arena *a, struct dr_err *err)
 {
-    const struct manticore_table *there = nullptr;
+    const struct dr_manticore_table *there = nullptr;
     struct manticore_cluster *in = nullptr;
     DR_TRY(manticore_table_read(s, c->table, a, &there, err));
     if (there == nullptr) {
@@ -147,7 +147,7 @@ enum dr_code manticore_leave(struct manticore_store *s, const struct dr_manticor
                              struct dr_arena *a, struct dr_err *err)
 {
     struct manticore_cluster *there = nullptr;
-    const struct manticore_table *table = nullptr;
+    const struct dr_manticore_table *table = nullptr;
     if (!c->is_only_empty && c->node == nullptr) {
         return dr_fail(err, DR_INPUT,
                        "\"leave\" needs \"node\", a member that stays, or \"only_empty\"");

@@ -147,7 +147,7 @@ enum dr_code manticore_cluster_of(struct manticore_store *s, const char *table, 
 
 struct shown {
     struct dr_arena *arena;
-    const struct manticore_table *table;
+    const struct dr_manticore_table *table;
 };
 
 static enum dr_code note_shown(void *arg, const char *const *cell, const char *const *name,
@@ -158,8 +158,8 @@ static enum dr_code note_shown(void *arg, const char *const *cell, const char *c
         return dr_fail(err, DR_INTERNAL, "SHOW CREATE TABLE answers without a statement");
     }
     char *text = dr_arena_strdup(shown->arena, cell[1]);
-    struct manticore_table *table = dr_arena_alloc(shown->arena, sizeof *table);
-    DR_TRY(manticore_table_parse(text, shown->arena, table, err));
+    struct dr_manticore_table *table = dr_arena_alloc(shown->arena, sizeof *table);
+    DR_TRY(dr_manticore_table_parse(text, shown->arena, table, err));
     /* Wrappers are dropped by force, so only what is fully understood counts as one. */
     table->is_wrapper = table->is_wrapper && manticore_is_blank(table->rest);
     shown->table = table;
@@ -188,11 +188,11 @@ static enum dr_code describe_shard(struct manticore_store *s, const char *name, 
                                    struct dr_err *err)
 {
     struct described d = {};
-    struct manticore_table *table = dr_arena_alloc(shown->arena, sizeof *table);
+    struct dr_manticore_table *table = dr_arena_alloc(shown->arena, sizeof *table);
     const char *sql = dr_arena_printf(shown->arena, "DESC %s", name);
     enum dr_code rc = manticore_ask(s, sql, note_column, &d, err);
     if (rc == DR_OK) {
-        *table = (struct manticore_table){
+        *table = (struct dr_manticore_table){
             .name = name,
             .columns = dr_arena_strdup(shown->arena, dr_str_text(&d.columns)),
             .options = "",
@@ -212,7 +212,7 @@ static enum dr_code show_table(struct manticore_store *s, const char *name, stru
 }
 
 enum dr_code manticore_table_read(struct manticore_store *s, const char *table, struct dr_arena *a,
-                                  const struct manticore_table **out, struct dr_err *err)
+                                  const struct dr_manticore_table **out, struct dr_err *err)
 {
     struct shown shown = {.arena = a};
     *out = nullptr;

@@ -197,7 +197,7 @@ static enum dr_code gather_wrappers(const struct inquiry *q, struct dr_err *err)
     DR_TRY(manticore_table_names(q->store, false, "shard", names, err));
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
-        const struct manticore_table *wrapper = nullptr;
+        const struct dr_manticore_table *wrapper = nullptr;
         if (only == nullptr || strcasecmp(name, only) == 0) {
             DR_TRY(manticore_table_read(q->store, name, q->arena, &wrapper, err));
         }
@@ -254,7 +254,7 @@ static enum dr_code gather_definition(const struct inquiry *q, const char *shard
 {
     const struct dr_manticore_command drop = {.verb = DR_MC_DROP_TABLE,
                                               .table = DR_MC_CLUSTER_PREFIX "definition"};
-    const struct manticore_table *like = nullptr;
+    const struct dr_manticore_table *like = nullptr;
     const char *sql = dr_arena_printf(q->arena, "CREATE TABLE %s LIKE %s", drop.table, shard);
     DR_TRY(manticore_send(q->store, &drop, q->arena, err));
     DR_TRY(manticore_change(q->store, sql, err));

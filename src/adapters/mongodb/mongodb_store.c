@@ -70,7 +70,6 @@ static const struct dr_store_ops ops = {
     .probe = mongodb_probe,
     .restore = mongodb_restore,
     .run = mongodb_command,
-    .legacy = DR_LEGACY_MONGODB,
     .publish = mongodb_publish,
     .take = mongodb_follow_take,
     .confirm = confirm,

@@ -172,7 +172,7 @@ static enum dr_code gauge(void *impl, const char *collection, const char *query,
     return dr_sql_gauge(((struct sql_store *)impl)->db, query, out, err);
 }
 
-#define OPS(legacy_form, shard_ops)                                                                \
+#define OPS(shard_ops)                                                                             \
     {                                                                                              \
         .can = DR_CAN_INDEX | DR_CAN_SCAN | DR_CAN_TEMP_INDEX | DR_CAN_COMMAND | DR_CAN_RESTORE |  \
                DR_CAN_WITNESS | DR_CAN_COUNT,                                                      \
@@ -188,7 +188,6 @@ static enum dr_code gauge(void *impl, const char *collection, const char *query,
         .probe = sql_store_probe,                                                                  \
         .restore = sql_store_restore,                                                              \
         .run = sql_store_command,                                                                  \
-        .legacy = (legacy_form),                                                                   \
         .survey_spec = sql_store_survey_spec,                                                      \
         .shard = (shard_ops),                                                                      \
         .identify = identify,                                                                      \
@@ -204,12 +203,12 @@ static enum dr_code gauge(void *impl, const char *collection, const char *query,
 
 const struct dr_store_ops *dr_store_mysql_ops(void)
 {
-    static const struct dr_store_ops ops = OPS(DR_LEGACY_MARIADB, &sql_shard_ops_mariadb);
+    static const struct dr_store_ops ops = OPS(&sql_shard_ops_mariadb);
     return &ops;
 }
 
 const struct dr_store_ops *dr_store_postgres_ops(void)
 {
-    static const struct dr_store_ops ops = OPS(DR_LEGACY_POSTGRES, &sql_shard_ops_postgres);
+    static const struct dr_store_ops ops = OPS(&sql_shard_ops_postgres);
     return &ops;
 }

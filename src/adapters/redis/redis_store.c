@@ -94,7 +94,6 @@ static const struct dr_store_ops ops = {
     .legal = &redis_legal_ops,
     .run = redis_command,
     .outline = redis_outline,
-    .legacy = DR_LEGACY_REDIS,
 };
 
 const struct dr_store_ops *dr_store_redis_ops(void)

@@ -251,7 +251,6 @@ static const struct dr_store_ops ops = {
     .measure = measure,
     .check_undo = sqlite_check_undo,
     .run = sqlite_command,
-    .legacy = DR_LEGACY_SQLITE,
     .survey_spec = sqlite_survey_spec,
     .can_run = sqlite_can_run,
     .shard = &shard_ops,

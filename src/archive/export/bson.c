@@ -11,6 +11,7 @@
 #include "base/json_build.h"
 #include "base/json_scan.h"
 #include "store/command.h"
+#include "store/command_upgrade.h"
 
 /* mongorestore takes a name of exactly this length with "%24" in it as cut short, and reads the
  * whole one from the metadata. */
@@ -156,7 +157,7 @@ static enum dr_code put_definition(const struct dr_rows *rows, const struct dr_r
 {
     struct dr_store_command *first = nullptr;
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(ARENA_BYTES);
-    DR_TRY(dr_store_command_decode(undo, DR_LEGACY_MONGODB, a, &first, err));
+    DR_TRY(dr_store_command_decode(dr_store_upgrade_commands("mongodb:", undo, a), a, &first, err));
     DR_TRY(read_definition(first, a, c, err));
     if (c->name != nullptr && is_wanted(rows, query, c)) {
         put_metadata(rows, c, files);

@@ -13,6 +13,7 @@
 #include "engine/encryption/encryption.h"
 #include "engine/plan/walk.h"
 #include "sql/text/stored_moment.h"
+#include "store/command_upgrade.h"
 
 constexpr int STAGE_MAX = 100 * 1000; /* each of thousands of indices may have its own */
 constexpr int STEP_SPAN_MAX = 100 * 1000 * 1000;
@@ -83,6 +84,11 @@ static enum dr_code take_listed(struct import_past *p, const char *member, struc
                 "it were a password; do that by hand before the rollback",
                 s.plan.title);
             s.plan.rollback_query = DR_PLAN_UNDO_NOTHING;
+        }
+        if (s.plan.kind == DR_STEP_COMMAND) {
+            const char *url = p->op.put.store_url;
+            s.plan.query = dr_store_upgrade_commands(url, s.plan.query, p->arena);
+            s.plan.rollback_query = dr_store_upgrade_commands(url, s.plan.rollback_query, p->arena);
         }
         s.has_begun = p->op.status == DR_O_DONE || s.done > 0 || s.plan.kind == DR_STEP_COMMAND;
         s.frames = s.frames < LOST_FRAMES_MAX ? s.frames : LOST_FRAMES_MAX;

@@ -410,10 +410,9 @@ enum dr_code restore_list_dropped(struct dr_queue *q, const struct restore_selec
         const json_t *step = json_array_get(steps, i);
         struct dr_store_command *drop = nullptr;
         struct dr_err ignored = {}; /* a runner's command is not the store's */
-        const bool is_drop =
-            dr_store_command_decode(dr_json_get_text(step, "command"), DR_LEGACY_NONE, s->arena,
-                                    &drop, &ignored) == DR_OK &&
-            drop->action == DR_DO_DROP_TABLE;
+        const bool is_drop = dr_store_command_decode(dr_json_get_text(step, "command"), s->arena,
+                                                     &drop, &ignored) == DR_OK &&
+                             drop->action == DR_DO_DROP_TABLE;
         const char *table = is_drop ? find_missing(s, differences, drop) : nullptr;
         if (table != nullptr) {
             DR_TRY(dr_json_add(creations,

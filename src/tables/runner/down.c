@@ -139,7 +139,8 @@ bool fleet_creation_meets_down(struct fleet *f, const char *node)
 
 enum dr_code fleet_create_without_down(const char *node, const char *text, struct dr_err *err)
 {
-    static const char *const undos[] = {"DELETE CLUSTER *", "ALTER CLUSTER * DROP *",
+    static const char *const undos[] = {"{\"manticore\":\"delete-cluster\",*",
+                                        "{\"manticore\":\"alter-cluster-drop\",*",
                                         "{\"manticore\":*\"only_empty\":true}"};
     for (size_t i = 0; i < sizeof undos / sizeof undos[0]; i++) {
         if (dr_glob_match(undos[i], text)) {

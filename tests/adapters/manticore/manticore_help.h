@@ -26,6 +26,7 @@
 #include "base/str.h"
 #include "store/store.h"
 #include "support/names.h"
+#include "support/statements.h"
 
 enum { MT_NODES = 3, MT_TEXT = 160 };
 
@@ -155,7 +156,7 @@ static DR_UNUSED enum dr_code give(struct nodes *n, int k, struct dr_err *e, con
     va_end(args);
     dr_str_init(&text);
     dr_str_add(&text, part);
-    enum dr_code rc = dr_store_command(n->store[k], n->sql[k], dr_str_text(&text), e);
+    enum dr_code rc = run_statements(n->store[k], "manticore", n->sql[k], dr_str_text(&text), e);
     dr_str_fini(&text);
     return rc;
 }

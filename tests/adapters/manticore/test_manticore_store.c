@@ -57,10 +57,12 @@ static void wait_status(struct nodes *n, int k, const char *status)
 static void only_its_own_vocabulary_is_sent(void **state)
 {
     struct nodes *n = *state;
-    static const char *const refused[] = {
-        "INSERT INTO users (id) VALUES (1)", "SELECT 1",         "TRUNCATE TABLE x", "SHOW STATUS",
-        "{\"manticore\":\"format-disk\"}",   "CREATE FUNCTION f"};
     static const char *const wrong[] = {
+        "INSERT INTO users (id) VALUES (1)",
+        "SELECT 1",
+        "TRUNCATE TABLE x",
+        "SHOW STATUS",
+        "CREATE FUNCTION f",
         "",
         "CREATE TABLE t (id bigint); DROP TABLE u",
         "CREATE TABLE t (id bigint",
@@ -83,17 +85,18 @@ static void only_its_own_vocabulary_is_sent(void **state)
         "{\"manticore\":\"publish\",\"create\":\"DROP TABLE t\"}",
         "{\"manticore\":\"leave\",\"cluster\":\"c\",\"table\":\"t\",\"typo\":1}"};
     struct dr_err e;
-    for (size_t i = 0; i < sizeof refused / sizeof refused[0]; i++) {
-        assert_int_equal(dr_store_command(n->store[0], "n", refused[i], &e), DR_REFUSED);
-    }
+    FAILS(DR_REFUSED, "format-disk", n, 0, "{\"manticore\":\"format-disk\"}");
+    /* The adapter itself takes no statement, not even one that it sends. */
+    assert_int_equal(dr_store_command(n->store[0], "n", "DELETE CLUSTER c", &e), DR_INPUT);
     for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++) {
-        enum dr_code rc = dr_store_command(n->store[0], "n", wrong[i], &e);
+        enum dr_code rc = give(n, 0, &e, "%s", wrong[i]);
         if (rc != DR_INPUT) {
             fail_msg("\"%s\" gives %s", wrong[i], dr_code_name(rc));
         }
     }
     /* A mistake in the second of two commands keeps the first from being run. */
-    FAILS(DR_REFUSED, "\"GRANT ALL\"", n, 0, "CREATE TABLE %s (%s)\nGRANT ALL", SHARD, COLUMNS);
+    FAILS(DR_REFUSED, "grant-all", n, 0, "CREATE TABLE %s (%s)\n{\"manticore\":\"grant-all\"}",
+          SHARD, COLUMNS);
     assert_int_equal(count_of(n, 0, SHARD), -1);
 }
 
@@ -558,20 +561,26 @@ static void the_survey_tells_what_a_plan_needs(void **state)
     json_decref(j);
 }
 
+static enum dr_code check_statement(struct dr_store *s, const char *text, bool is_now)
+{
+    struct dr_err e = {};
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(1024);
+    return dr_store_check(s, "n", encode_statements("manticore", text, a), is_now, &e);
+}
+
 static void a_check_changes_nothing_and_tells_what_is_missing(void **state)
 {
     struct nodes *n = *state;
-    struct dr_err e;
     struct dr_store *s = n->store[0];
-    assert_int_equal(dr_store_check(s, "n", "DELETE CLUSTER c", true, &e), DR_OK);
-    assert_int_equal(dr_store_check(s, "n", "ALTER CLUSTER c ADD t", false, &e), DR_OK);
-    assert_int_equal(dr_store_check(s, "n", "ALTER CLUSTER c ADD t", true, &e), DR_NOT_FOUND);
-    assert_int_equal(dr_store_check(s, "n", "DROP TABEL t", true, &e), DR_REFUSED);
-    assert_int_equal(dr_store_check(s, "n", "CREATE TABLE " SHARD " (id bigint)", true, &e), DR_OK);
+    assert_int_equal(check_statement(s, "DELETE CLUSTER c", true), DR_OK);
+    assert_int_equal(check_statement(s, "ALTER CLUSTER c ADD t", false), DR_OK);
+    assert_int_equal(check_statement(s, "ALTER CLUSTER c ADD t", true), DR_NOT_FOUND);
+    assert_int_equal(check_statement(s, "{\"manticore\":\"drop-tabel\"}", true), DR_REFUSED);
+    assert_int_equal(check_statement(s, "CREATE TABLE " SHARD " (id bigint)", true), DR_OK);
     assert_int_equal(count_of(n, 0, SHARD), -1);
     nodes_tell(n, "crash", 0, "");
-    assert_int_equal(dr_store_check(s, "n", "DELETE CLUSTER c", true, &e), DR_UNREACHABLE);
-    assert_int_equal(dr_store_check(s, "n", "DELETE CLUSTER c", false, &e), DR_OK);
+    assert_int_equal(check_statement(s, "DELETE CLUSTER c", true), DR_UNREACHABLE);
+    assert_int_equal(check_statement(s, "DELETE CLUSTER c", false), DR_OK);
 }
 
 static void urls_are_taken_apart(void **state)

@@ -5,6 +5,7 @@
 #include "adapters/mongodb/cluster_help.h"
 #include "base/json.h"
 #include "store/store.h"
+#include "support/statements.h"
 
 static struct dr_store *store;
 static struct mongodb_store *impl; /* a second handle, to look behind the table of functions */
@@ -154,7 +155,7 @@ static DR_UNUSED void make_spread(void)
 
 static DR_UNUSED void command(const char *text, enum dr_code expected)
 {
-    enum dr_code rc = dr_store_command(store, "a", quote("%s", text), &err);
+    enum dr_code rc = run_statements(store, "mongodb", "a", quote("%s", text), &err);
     if (rc != expected) {
         fail_msg("%s: %s %s", text, dr_code_name(rc), rc == DR_OK ? "" : err.msg);
     }

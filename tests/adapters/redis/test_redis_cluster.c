@@ -130,7 +130,9 @@ static void survey_shows_primaries_with_their_slots(void **state)
     assert_int_equal(survey->collection[0].chunk_count, 3);
     assert_int_equal(survey->collection[0].rows_total, set + 1);
     dr_survey_destroy(survey);
-    must(dr_store_command(store, servers[0].name, "SREM set_with_services_marked_for_deletion x",
+    must(dr_store_command(store, servers[0].name,
+                          "{\"action\":\"remove_member\",\"set\":\"set_with_services_marked_for_"
+                          "deletion\",\"member\":\"x\"}",
                           &err));
     assert_int_equal(number(owner_of(slot_set), "SCARD %s", slot_set), 1);
     check_that_a_new_epoch_voids_the_proof();

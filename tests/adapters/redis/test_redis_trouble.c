@@ -132,20 +132,26 @@ static void commands_are_only_those_of_the_marked_set(void **state)
                           "{\"action\":\"add_member\",\"set\":\"set\",\"member\":\"s 1\"}\n"
                           "{\"action\":\"add_member\",\"set\":\"set\",\"member\":\"s'2\"}",
                           &err));
-    must(dr_store_command(store, v->name, "SADD set s3", &err));
-    must(dr_store_command(store, v->name, "SADD set \"\\x41\\x0a\"", &err));
+    must(dr_store_command(store, v->name,
+                          "{\"action\":\"add_member\",\"set\":\"set\",\"member\":\"s3\"}", &err));
+    must(dr_store_command(store, v->name,
+                          "{\"action\":\"add_member\",\"set\":\"set\",\"member\":\"A\\n\"}", &err));
     assert_int_equal(number(v, "SCARD set"), 4);
     assert_int_equal(number(v, "SISMEMBER set %s", "s 1"), 1);
     assert_int_equal(number(v, "SISMEMBER set %s", "s'2"), 1);
     assert_int_equal(number(v, "SISMEMBER set %s", "A\n"), 1);
-    must(dr_store_command(store, v->name, "srem set \"s 1\"", &err));
-    must(dr_store_command(store, v->name, "srem set \"s 1\"", &err));
+    must(dr_store_command(
+        store, v->name, "{\"action\":\"remove_member\",\"set\":\"set\",\"member\":\"s 1\"}", &err));
+    must(dr_store_command(
+        store, v->name, "{\"action\":\"remove_member\",\"set\":\"set\",\"member\":\"s 1\"}", &err));
     assert_int_equal(number(v, "SCARD set"), 3);
-    assert_int_equal(dr_store_command(store, v->name, "FLUSHALL", &err), DR_REFUSED);
-    assert_int_equal(dr_store_command(store, v->name, "DEL set x", &err), DR_REFUSED);
+    assert_int_equal(dr_store_command(store, v->name, "FLUSHALL", &err), DR_INPUT);
+    assert_int_equal(dr_store_command(store, v->name, "DEL set x", &err), DR_INPUT);
     assert_int_equal(dr_store_command(store, v->name, "", &err), DR_REFUSED);
-    assert_int_equal(dr_store_command(store, v->name, "SADD set \"open", &err), DR_INPUT);
-    assert_int_equal(dr_store_command(store, v->name, "SADD set \"a\"b", &err), DR_INPUT);
+    assert_int_equal(dr_store_command(store, v->name, "SADD set s4", &err), DR_INPUT);
+    assert_int_equal(
+        dr_store_command(store, v->name, "{\"action\":\"add_member\",\"set\":\"set\"}", &err),
+        DR_INPUT);
     assert_int_equal(number(v, "SCARD set"), 3);
     close_store();
 }
@@ -269,7 +275,11 @@ static enum dr_code whole_round(const struct dr_range *r, bool with_values)
     }
     struct dr_store_identity identity;
     rc = rc == DR_OK ? dr_store_identify(s, r->node, &identity, &err) : rc;
-    rc = rc == DR_OK ? dr_store_command(s, r->node, "SADD marked s1", &err) : rc;
+    rc = rc == DR_OK
+             ? dr_store_command(s, r->node,
+                                "{\"action\":\"add_member\",\"set\":\"marked\",\"member\":\"s1\"}",
+                                &err)
+             : rc;
     dr_survey_destroy(survey);
     dr_batch_destroy(b);
     dr_store_close(s);

@@ -172,14 +172,6 @@ for removed in nothing 'mark-*'; do
     expect_json 0 "until it is asked to" '.items.done == 500' -- d run 1 --yes
 done
 
-# --- a daemon of 0.2.0 that is still running --------------------------------------------------------------
-begin
-expect 137 "an operation is stored" -- killed_at queue.put.committed purge 500
-sql "$DROVER_DATA/queue.db" 'UPDATE operations SET started_at = created_at WHERE id = 1 AND started_at = 0'
-expect 0 "and started as that daemon does it" -- d run 1 --yes
-holds "so it may own segments of format 1" '.uid == ""' "$archives/op-1/manifest.json"
-expect_json 0 "and rolls back" '.items.undone == 500' -- d rollback 1 --yes
-
 # --- expiry ---------------------------------------------------------------------------------------------
 begin
 for upto in 100 200 300 400; do expect 0 "a purge up to $upto" -- purge "$upto"; done

@@ -182,13 +182,15 @@ def test_the_example(cluster):
 
 
 def undo_migration(site, version):
-    """As tests/engine/queue_old.h does it."""
+    """Reverses the changes of the schema, last first. A dropped column comes back as a flag that is set."""
     script = (PROJECT / f"src/engine/queue/db/sql/schema_{version}.sql").read_text()
     for line in reversed(script.splitlines()):
         if match := re.match(r"ALTER TABLE (\w+) RENAME COLUMN (\w+) TO (\w+)", line):
             site.ask(match.expand(r"ALTER TABLE \1 RENAME COLUMN \3 TO \2"))
         elif match := re.match(r"ALTER TABLE (\w+) ADD COLUMN (\w+)", line):
             site.ask(match.expand(r"ALTER TABLE \1 DROP COLUMN \2 CASCADE"))
+        elif match := re.match(r"ALTER TABLE (\w+) DROP COLUMN (\w+)", line):
+            site.ask(match.expand(r"ALTER TABLE \1 ADD COLUMN \2 bigint NOT NULL DEFAULT 1"))
         elif match := re.match(r"CREATE (?:UNIQUE )?(\w+ (?!IF )\w+)", line):  # with IF, the older state has it
             site.ask(match.expand(r"DROP \1"))
 

@@ -128,7 +128,7 @@ def history_costs_no_more_requests_and_hides_no_damage(site):
 
 @case("postgres", long=(POOL,))
 def the_unit_tests_of_the_queue_pass(site):
-    names = "_rounds _trouble _sim".split() + ["", "_order", "_keep", "_rollback", "_undo"] * IS_LONG
+    names = "_rounds _trouble _upgrade _sim".split() + ["", "_order", "_keep", "_rollback", "_undo"] * IS_LONG
     for name in names:
         done = subprocess.run([f"{BUILD}/test_queue{name}"], capture_output=True, text=True, check=False,
                               env=dict(os.environ, DROVER_TEST_STATE=site.state.url,

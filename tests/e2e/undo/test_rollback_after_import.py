@@ -205,6 +205,25 @@ def what_looks_like_a_password_does_not_break_the_rollback(db):
 # ---- numbers ----
 
 @case("sqlite")
+def a_manifest_with_the_commands_of_the_first_release_rolls_back(db):
+    path = db.folder + "-first.db"
+    definition = 'CREATE TABLE t (id int PRIMARY KEY, x DEFAULT \'a;b\');\nCREATE INDEX by_x ON t (x)'
+    subprocess.run(["sqlite3", path, f"{definition}; INSERT INTO t (id) VALUES (1), (2), (3)"], check=True)
+    whole = subprocess.check_output(["sqlite3", path, ".dump"])
+    run_job(db, {"store": f"sqlite:{path}", "kind": "tenant.drop", "database": "main", "drop_when_empty": True,
+                 "allow_scan": True})
+
+    def write_as_text(manifest):
+        [drop] = [step for step in manifest["commands"] if "drop_table" in step["command"]]
+        drop.update(command='DROP TABLE "t"', rollback=definition)
+    folder = lose(db.data) / "archive/op-1"
+    edit_manifest(folder, write_as_text)
+    bring(db, folder)
+    assert roll_back(db, 1) == (3, 0)
+    assert subprocess.check_output(["sqlite3", path, ".dump"]) == whole
+
+
+@case("sqlite")
 def taken_numbers_are_replaced_and_the_files_stay_as_they_are(db):
     whole = begin(db)
     purge(db, "id <= 100", CHILDREN)

@@ -274,7 +274,9 @@ static void a_fence_refuses_every_write_but_drovers(void **state)
         sql_do(db[k][SOURCE], "UPDATE t_fence SET n = 7");
         assert_int_equal(follow_all(k, &id, 10), 1);
         assert_equal_contents(k, &id);
-        GETS(k, dr_store_command(store[k][TARGET], "main", "DROP TABLE t_nothing_there", &err),
+        GETS(k,
+             dr_store_command(store[k][TARGET], "main",
+                              "{\"action\":\"drop_table\",\"table\":\"t_nothing_there\"}", &err),
              DR_OK);
         GETS(k, dr_sqldb_exec(db[k][TARGET], writes[1], nullptr, 0, nullptr, &err), DR_CONFLICT);
         MUST(k, dr_shard_fence(store[k][TARGET], &id, false, 1000, &err));

@@ -10,6 +10,7 @@
 #include "sql/servers/sql_store_help.h"
 #include "sql/table/guard.h"
 #include "sql/walk/survey.h"
+#include "support/statements.h"
 
 /* ---- filters on typed columns ---- */
 
@@ -460,7 +461,7 @@ static void other_commands_are_refused(void **state)
     };
     make_numbers(s, "w", 3);
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
-        enum dr_code rc = dr_store_command(s->store, "main", bad[i], &s->err);
+        enum dr_code rc = run_statements(s->store, s->kind, "main", bad[i], &s->err);
         if (rc != DR_REFUSED && rc != DR_INPUT) {
             fail_msg("%s: %s gave %s", s->kind, bad[i], dr_code_name(rc));
         }

@@ -162,7 +162,7 @@ enum dr_code dr_queue_kept_in_buckets(struct dr_queue *q, const struct dr_id_lis
 #define IS_IN_BUCKET                                                                               \
     "o.id IN {list_1} AND archive_url<>'' AND archive_days+0>0 AND archive_expired=0"
     static const char archives[] =
-        "SELECT id, " QUEUE_UID ", CAST(manifest_ended_at=ended_at AS INTEGER), " QUEUE_ORIGIN
+        "SELECT id, uid, CAST(manifest_ended_at=ended_at AS INTEGER), " QUEUE_ORIGIN
         " FROM operations o WHERE " IS_IN_BUCKET " AND started_at>0 ORDER BY id";
     static const char segments[] =
         "SELECT s.op_id, s.id, s.archive_bytes, s.archive_frames, s.done FROM operations o"

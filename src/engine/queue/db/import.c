@@ -12,7 +12,7 @@ static const int64_t kept_step_id_max = 1000LL * 1000 * 1000 * 1000;
 enum dr_code dr_queue_find_past(struct dr_queue *q, const struct dr_past_op *op, int64_t *op_id_out,
                                 struct dr_err *err)
 {
-    static const char sql[] = "SELECT max(id) FROM operations WHERE " QUEUE_UID "=?1 AND"
+    static const char sql[] = "SELECT max(id) FROM operations WHERE uid=?1 AND"
                               " (?1<>'' OR (kind, target, created_at)=(?2, ?3, ?4))";
     return dr_q_int(&q->r, op_id_out, 0, err, sql, "sssi", op->uid, op->put.kind, op->put.target,
                     op->created_at);
@@ -117,7 +117,7 @@ static enum dr_code insert_step(struct dr_queue *q, const struct import_work *w,
 static enum dr_code describe(struct dr_queue *q, const struct import_work *w, struct dr_err *err)
 {
     static const char set[] =
-        "UPDATE operations SET uid=?, is_uid_used=1, origin_installation=?, origin_op=?,"
+        "UPDATE operations SET uid=?, origin_installation=?, origin_op=?,"
         " step_shift=?, first_step=?, steps=?, wish=?7, is_rolling_back=?8, wish_reason=?,"
         " started_at=?, ended_at=?11, progress_at=?11, archive_until=?, items_conflict=?,"
         " manifest_ended_at=-1 WHERE id=?";

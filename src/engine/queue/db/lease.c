@@ -99,7 +99,7 @@ static enum dr_code load_step(struct queue_conn *c, const struct active_op *op, 
         "SELECT steps.id, steps.kind, is_undo, needs_probe, tries, estimated, lease_token, done,"
         " undone, conflicts, archive_bytes, archive_frames, undo_position, pass, cursor, node,"
         " query, rollback_query, cleanup, status, stage, deaths, failing_since, misfits, damaged,"
-        " " QUEUE_UID ", undo_round, has_new_url=1 OR store_url<>?,"
+        " uid, undo_round, has_new_url=1 OR store_url<>?,"
         " EXISTS(SELECT 1 FROM tier_operations t WHERE t.op_id=o.id AND t.step_id>0), " QUEUE_ORIGIN
         " FROM steps JOIN operations o ON o.id=op_id WHERE steps.id=?";
     struct queue_statement *st = nullptr;
@@ -193,8 +193,7 @@ static enum dr_code write_lease(struct dr_queue *q, const struct lease_work *w,
     static const char take[] =
         "UPDATE steps SET status={leased}, lease_token=?, lease_owner=?, lease_until=?, touched=1,"
         " next_attempt_at=?, updated_at=? WHERE id=?";
-    static const char start[] =
-        "UPDATE operations SET started_at=?, is_uid_used=1 WHERE id=? AND started_at=0";
+    static const char start[] = "UPDATE operations SET started_at=? WHERE id=? AND started_at=0";
     /* Later than every other turn, also if the clock was set back. */
     static const char turn[] = "UPDATE policy_runs SET seen_at=greatest(?, (SELECT max(seen_at)+1"
                                " FROM policy_runs WHERE ended_at=0 AND op_id<>0)) WHERE id=?";

@@ -54,22 +54,36 @@ enum dr_code dr_q_refuse_closed(struct dr_queue *q, struct dr_err *err)
                    m.location);
 }
 
-/* Older versions of drover take the number for that of a newer one, and leave the folder alone. */
+enum dr_code dr_q_block_writes(struct dr_queue *q, struct dr_err *err)
+{
+    return dr_sqlite_exec(&q->w.file, close_folder_sql, err);
+}
+
+enum dr_code dr_q_allow_writes(struct dr_queue *q, struct dr_err *err)
+{
+    return dr_sqlite_exec(&q->w.file,
+                          "DROP TRIGGER closed_to_audit; DROP TRIGGER closed_to_operations;"
+                          "DROP TRIGGER closed_to_steps",
+                          err);
+}
+
 static enum dr_code run_close(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     const struct dr_queue *to = ((const struct migration *)job->arg)->copy.to;
-    DR_TRY(dr_sqlite_execf(&q->w.file, err, "%s PRAGMA user_version=%d", close_folder_sql,
-                           QUEUE_CLOSED + DROVER_FORMAT));
+    DR_TRY(dr_q_block_writes(q, err));
+    DR_TRY(dr_sqlite_execf(
+        &q->w.file, err,
+        "CREATE TABLE migration(id TEXT NOT NULL, state TEXT NOT NULL, place TEXT NOT NULL);"
+        "PRAGMA user_version=%d",
+        QUEUE_CLOSED + DROVER_FORMAT));
     return dr_q_run(&q->w, err, "INSERT INTO migration VALUES({random_uid}, ?, ?)", "ss",
                     to->installation, to->db_path);
 }
 
 static enum dr_code run_reopen(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
-    return dr_sqlite_execf(&q->w.file, err,
-                           "DROP TABLE migration; DROP TRIGGER closed_to_audit;"
-                           "DROP TRIGGER closed_to_operations; DROP TRIGGER closed_to_steps;"
-                           "PRAGMA user_version=%d",
+    DR_TRY(dr_q_allow_writes(q, err));
+    return dr_sqlite_execf(&q->w.file, err, "DROP TABLE migration; PRAGMA user_version=%d",
                            DROVER_FORMAT);
 }
 

@@ -47,16 +47,6 @@ struct table_copy {
     unsigned count;
 };
 
-static const char *neutral_name(const char *column)
-{
-    for (const struct queue_word *word = dr_q_sqlite.words; word->from != nullptr; word++) {
-        if (dr_starts_with(word->from, "steps_") && strcmp(word->to, column) == 0) {
-            return word->from;
-        }
-    }
-    return column;
-}
-
 static const char *expression_of(const char *table, const char *column)
 {
     for (size_t i = 0; i < sizeof changes / sizeof changes[0]; i++) {
@@ -78,7 +68,7 @@ static void take_column(struct queue_statement *st, void *arg)
     }
     const char *comma = t->count++ > 0 ? ", " : "";
     dr_str_addf(&t->select, "%s%s", comma, expression);
-    dr_str_addf(&t->names, "%s\"%s\"", comma, neutral_name(column));
+    dr_str_addf(&t->names, "%s\"%s\"", comma, column);
     if (strcmp(column, "idempotency_key") == 0) { /* the state's own operation keeps its key */
         dr_str_addf(&t->values,
                     "%s(SELECT $%u::text WHERE NOT EXISTS(SELECT 1 FROM %s.operations"

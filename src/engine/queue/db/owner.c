@@ -28,7 +28,6 @@ enum dr_code dr_q_take_over(struct dr_queue *q, struct queue_job *job, struct dr
 {
     static const char find[] = "SELECT op_id FROM steps WHERE " QUEUE_LEASED " AND status={leased}";
     static const char forget_owners[] =
-        "DROP TRIGGER IF EXISTS convert_causes;" /* see sql/convert_sentences.sql */
         "UPDATE operations SET waiting='', waiting_cause='' WHERE ended_at=0 AND waiting<>'';"
         "UPDATE operations SET owner=0 WHERE owner>0;"
         "UPDATE heartbeats SET has_ended=1 WHERE has_ended=0";

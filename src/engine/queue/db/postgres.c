@@ -327,7 +327,9 @@ static enum dr_code run_migrations(struct dr_queue *q, const struct site *site, 
     for (int64_t version = site->version; version < DROVER_FORMAT; version++) {
         DR_TRY(dr_q_script(&q->w, dr_q_migration(version), err));
     }
-    if (!site->is_ours) {
+    if (site->is_ours) {
+        DR_TRY(dr_q_upgrade_rows(q, site->version, err));
+    } else {
         DR_TRY(dr_q_script(&q->w, daemons_schema_sql, err));
     }
     DR_TRY(dr_q_script(&q->w, index_by_prefix, err));

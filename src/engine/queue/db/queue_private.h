@@ -169,6 +169,12 @@ void dr_q_return_reserve(struct dr_queue *q);
 bool dr_q_find_command(const struct dr_queue *q, int64_t number, char *holder, size_t holder_bytes);
 /* schema.c: the script that turns `version` into the next. */
 const char *dr_q_migration(int64_t version);
+/* upgrade.c: converts what SQL cannot, in a queue that had the version `from`. Call it after the
+ * scripts, in their transaction. */
+DR_MUST enum dr_code dr_q_upgrade_rows(struct dr_queue *q, int64_t from, struct dr_err *err);
+/* migrate.c: add and remove the triggers that keep everybody from writing to a closed folder. */
+DR_MUST enum dr_code dr_q_block_writes(struct dr_queue *q, struct dr_err *err);
+DR_MUST enum dr_code dr_q_allow_writes(struct dr_queue *q, struct dr_err *err);
 /* DR_BUSY. `who` names the processes that work with the older version. */
 DR_MUST enum dr_code dr_q_refuse_upgrade(const struct dr_queue *q, const char *who,
                                          struct dr_err *err);
@@ -181,9 +187,6 @@ void dr_q_conn_open(struct dr_queue *q, struct queue_conn *out);
 DR_MUST enum dr_code dr_q_read_op(struct queue_conn *c, int64_t op_id, struct dr_op *out,
                                   struct dr_err *err);
 
-/* An operation that a daemon of 0.2 has started has archives of format 1, which cannot name a uid.
- * So it counts as one without. */
-#define QUEUE_UID "CASE WHEN started_at>0 AND is_uid_used=0 THEN '' ELSE uid END"
 #define QUEUE_ORIGIN "origin_installation, origin_op, step_shift, archive_url"
 /* Reads those columns, which begin at `column`. */
 void dr_q_fill_origin(struct queue_statement *st, int column, struct dr_origin *out);

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <text/engine/queue/db/sql/convert_sentences.sql.h>
+#include <text/engine/queue/db/sql/sqlite_to_13.sql.h>
 
 #include "base/backoff.h"
 #include "base/fault.h"
@@ -16,6 +17,8 @@
 
 /* The last version that kept facts in sentences. */
 constexpr int SCHEMA_WITH_SENTENCES = 4;
+/* The last version whose files had the columns c0 to c9. */
+constexpr int64_t SCHEMA_WITH_NUMBERED_COUNTS = 12;
 
 /* Another process may create the schema between these reads. Counting the tables first means that
  * its tables are never seen without its application id. */
@@ -86,19 +89,35 @@ static enum dr_code create_schema(struct dr_queue *q, struct dr_err *err)
     return dr_q_script(&q->w, sql.data, err);
 }
 
-/* Inside a transaction. Whoever takes the folder's lock later cannot write after this one. */
-static enum dr_code run_migrations(struct dr_queue *q, int64_t from, struct dr_err *err)
+/* Whoever takes the folder's lock later cannot write after this transaction. A closed folder is
+ * upgraded too, so that an interrupted move to shared state can go on. */
+static enum dr_code upgrade_schema(struct dr_queue *q, int64_t from, struct dr_err *err)
 {
     char owner[DR_REASON_BYTES] = "";
-    if (from > 0 && from < DROVER_FORMAT && dr_queue_is_owned(q, owner, sizeof owner)) {
+    if (dr_queue_is_owned(q, owner, sizeof owner)) {
         return dr_q_refuse_upgrade(q, owner, err);
     }
-    DR_TRY(from == 0 ? create_schema(q, err) : DR_OK);
-    for (int64_t version = from; from > 0 && version < DROVER_FORMAT; version++) {
+    DR_TRY(q->is_closed ? dr_q_allow_writes(q, err) : DR_OK);
+    if (from <= SCHEMA_WITH_NUMBERED_COUNTS) {
+        DR_TRY(dr_q_script(&q->w, sqlite_to_13_sql, err));
+    }
+    for (int64_t version = from; version < DROVER_FORMAT; version++) {
         DR_TRY(dr_q_script(&q->w, dr_q_migration(version), err));
         if (version == SCHEMA_WITH_SENTENCES) {
             DR_TRY(convert_sentences(q, err));
         }
+    }
+    DR_TRY(dr_q_upgrade_rows(q, from, err));
+    return q->is_closed ? dr_q_block_writes(q, err) : DR_OK;
+}
+
+/* Inside a transaction. Another process may have done the work meanwhile. */
+static enum dr_code run_migrations(struct dr_queue *q, int64_t from, struct dr_err *err)
+{
+    if (from == 0) {
+        DR_TRY(create_schema(q, err));
+    } else if (from < DROVER_FORMAT) {
+        DR_TRY(upgrade_schema(q, from, err));
     }
     return dr_sqlite_execf(&q->w.file, err, "PRAGMA application_id=%d; PRAGMA user_version=%d",
                            (int)QUEUE_APPLICATION_ID,
@@ -286,19 +305,7 @@ static bool is_in_transaction(const struct dr_queue *q)
     return sqlite3_get_autocommit(q->w.file.db) == 0;
 }
 
-/* Released versions, which may still be running, know the counts by number. */
 static const struct queue_word words[] = {
-    {"steps_created", "c0"},
-    {"steps_leased", "c1"},
-    {"steps_waiting", "c2"},
-    {"steps_unknown", "c3"},
-    {"steps_failed", "c4"},
-    {"steps_processed", "c5"},
-    {"steps_cancelled", "c6"},
-    {"steps_undoing", "c7"},
-    {"steps_undone", "c8"},
-    {"steps_undo_failed", "c9"},
-
     {"counters", "sqlite_sequence"},
     {"IN {list_1}", "IN (SELECT value FROM json_each(?1))"},
     {"JOIN {steps_of_o}", "JOIN steps s ON " QUEUE_STEPS_OF_O},

@@ -1,6 +1,5 @@
 -- SPDX-License-Identifier: Apache-2.0
--- Closes a data folder for a migration. The triggers stop processes that have it open already.
-CREATE TABLE migration(id TEXT NOT NULL, state TEXT NOT NULL, place TEXT NOT NULL);
+-- For a data folder that has moved to shared state. These stop processes that have it open already.
 CREATE TRIGGER closed_to_audit BEFORE INSERT ON audit
 BEGIN SELECT RAISE(ABORT, 'this data folder has moved to shared state'); END;
 CREATE TRIGGER closed_to_operations BEFORE UPDATE ON operations

@@ -2,9 +2,6 @@
 -- Fills the columns of version 5 from the sentences of drover 0.1.0 and 0.2.0. These sentences are
 -- a stored format: do not change them when a message is reworded.
 --
--- A process of the older version may still have the file open, for example a daemon that was not
--- restarted. The triggers convert each row that it writes, in its own transaction.
---
 -- An audit line counts only if it equals the sentence rebuilt from the extracted value. Text from
 -- users always follows another prefix there, such as "pause: ".
 CREATE VIEW old_audit AS
@@ -68,29 +65,8 @@ UPDATE rollbacks SET is_cleanup =
 UPDATE operations SET (pause_cause, waiting_cause) =
     (SELECT pause_cause, waiting_cause FROM old_causes v WHERE v.id = operations.id);
 
-CREATE TRIGGER convert_audit AFTER INSERT ON audit WHEN NEW.event IS NULL
-BEGIN
-    UPDATE audit SET (event, step_id, items, mark) =
-        (SELECT event, step_id, items, mark FROM old_events WHERE id = NEW.id)
-    WHERE id = NEW.id;
-END;
-
-CREATE TRIGGER convert_note AFTER INSERT ON notes WHEN NEW.code IS NULL
-BEGIN
-    UPDATE notes SET code = (SELECT code FROM old_notes WHERE id = NEW.id) WHERE id = NEW.id;
-END;
-
-CREATE TRIGGER convert_rollback AFTER INSERT ON rollbacks WHEN NEW.is_cleanup IS NULL
-BEGIN
-    UPDATE rollbacks SET is_cleanup = (SELECT is_cleanup FROM old_rollbacks WHERE id = NEW.id)
-    WHERE id = NEW.id;
-END;
-
--- An update does not show which version made it. Only the folder's owner writes causes, so
--- dr_queue_own drops this trigger.
-CREATE TRIGGER convert_causes AFTER UPDATE OF waiting, wish_reason ON operations
-BEGIN
-    UPDATE operations SET (pause_cause, waiting_cause) =
-        (SELECT pause_cause, waiting_cause FROM old_causes WHERE id = NEW.id)
-    WHERE id = NEW.id;
-END;
+DROP VIEW old_events;
+DROP VIEW old_audit;
+DROP VIEW old_notes;
+DROP VIEW old_rollbacks;
+DROP VIEW old_causes;

@@ -31,7 +31,7 @@ SELECT id, operation_group, kind, target, store_url, wish, wish_by, wish_reason,
        pause_cause, waiting_cause, -- A parent yields when its child does.
        coalesce((SELECT max(c.waiting_brake) FROM operations c WHERE c.parent_id = o.id
                  AND c.parent_id > 0 AND c.ended_at = 0 AND o.waiting_cause = ''), waiting_brake),
-       CASE WHEN started_at > 0 AND is_uid_used = 0 THEN '' ELSE uid END, -- QUEUE_UID
+       uid,
        items_misfit, items_damaged, undo_round,
        origin_installation, origin_op, step_shift, archive_url, source_op,
        coalesce((SELECT min(r.id) FROM operations r

@@ -2,7 +2,7 @@
 CREATE TABLE installation(id TEXT NOT NULL);
 INSERT INTO installation VALUES ({random_uid});
 ALTER TABLE operations ADD COLUMN uid TEXT NOT NULL DEFAULT '';
--- Set with started_at, except by a daemon of 0.2 that is still running. See QUEUE_UID.
+-- Set with started_at, except by a daemon of 0.2 that still ran. Version 13 drops it.
 ALTER TABLE operations ADD COLUMN is_uid_used INTEGER NOT NULL DEFAULT 0;
 -- The database as the plan found it: see struct dr_store_identity.
 ALTER TABLE texts ADD COLUMN store_identity TEXT NOT NULL DEFAULT '';

@@ -1,17 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reads the commands that version 0.1 stored in each database's own language, so that its queued
- * operations can finish and roll back. Only the forms that it wrote are accepted. Pure. */
+/* Reads the SQL statements, Redis commands and MongoDB lines of release 0.1.0. Only the forms that
+ * it wrote are accepted. Pure. */
+#include "store/command_upgrade.h"
+
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
+#include "base/url.h"
 #include "base/words.h"
 #include "store/handle.h"
 
+enum form { FORM_SQLITE, FORM_MARIADB, FORM_POSTGRES, FORM_REDIS, FORM_MONGODB, FORM_COUNT };
+
+static const char *const store_names[FORM_COUNT] = {
+    [FORM_SQLITE] = "sqlite", [FORM_MARIADB] = "mysql",   [FORM_POSTGRES] = "postgres",
+    [FORM_REDIS] = "redis",   [FORM_MONGODB] = "mongodb",
+};
+
 struct reader {
     const char *at;
-    enum dr_legacy_form form;
+    enum form form;
     struct dr_arena *arena;
 };
 
@@ -26,9 +36,9 @@ static void skip_space(struct reader *r)
     for (;;) {
         if (isspace((unsigned char)*r->at)) {
             r->at++;
-        } else if (r->form == DR_LEGACY_SQLITE && dr_starts_with(r->at, "--")) {
+        } else if (r->form == FORM_SQLITE && dr_starts_with(r->at, "--")) {
             r->at += strcspn(r->at, "\n");
-        } else if (r->form == DR_LEGACY_SQLITE && dr_starts_with(r->at, "/*")) {
+        } else if (r->form == FORM_SQLITE && dr_starts_with(r->at, "/*")) {
             const char *end = strstr(r->at + 2, "*/");
             r->at = end == nullptr ? r->at + strlen(r->at) : end + 2;
         } else {
@@ -44,8 +54,7 @@ static bool is_word_byte(char c)
 
 static bool is_at_quote(const struct reader *r)
 {
-    return *r->at != '\0' &&
-           strchr(r->form == DR_LEGACY_SQLITE ? "'\"`[" : "'\"`", *r->at) != nullptr;
+    return *r->at != '\0' && strchr(r->form == FORM_SQLITE ? "'\"`[" : "'\"`", *r->at) != nullptr;
 }
 
 /* The end of the next word, quoted text or sign; NULL if a quote is not closed. */
@@ -63,7 +72,7 @@ static const char *token_end(const struct reader *r)
         if (*at == close && (close == ']' || at[1] != close)) {
             return at + 1;
         }
-        bool is_escape = r->form == DR_LEGACY_MARIADB && close == '\'' && *at == '\\';
+        bool is_escape = r->form == FORM_MARIADB && close == '\'' && *at == '\\';
         at += *at == close || (is_escape && at[1] != '\0');
     }
     return nullptr;
@@ -139,7 +148,7 @@ static bool read_create(struct reader *r, const char *statement, struct dr_store
 }
 
 /* Reads a text that is exactly one statement. */
-static enum dr_code read_statement(struct reader *r, struct dr_store_command *c)
+static bool read_statement(struct reader *r, struct dr_store_command *c)
 {
     static const struct {
         const char *words;
@@ -152,33 +161,32 @@ static enum dr_code read_statement(struct reader *r, struct dr_store_command *c)
         {"ALTER TABLE", DR_DO_RENAME},
     };
     const char *statement = r->at;
-    if (r->form == DR_LEGACY_POSTGRES &&
-        (take(r, "CREATE SEQUENCE") || take(r, "ALTER SEQUENCE"))) {
+    if (r->form == FORM_POSTGRES && (take(r, "CREATE SEQUENCE") || take(r, "ALTER SEQUENCE"))) {
         *c = (struct dr_store_command){.action = DR_DO_STATEMENT, .statement = statement};
-        return DR_OK;
+        return true;
     }
     if (take(r, "CREATE")) {
-        return read_create(r, statement, c) ? DR_OK : DR_REFUSED;
+        return read_create(r, statement, c);
     }
     if (take(r, "HOLD UNTIL")) {
         c->action = DR_DO_WAIT_UNTIL;
-        return dr_parse_i64(r->at, &c->until) ? DR_OK : DR_INPUT;
+        return dr_parse_i64(r->at, &c->until);
     }
     for (size_t i = 0; i < sizeof forms / sizeof forms[0]; i++) {
         if (take(r, forms[i].words)) {
             c->action = forms[i].action;
             (void)take(r, "IF EXISTS");
             if (!take_full_name(r, c, c->action == DR_DO_DROP_INDEX ? &c->index : &c->table)) {
-                return DR_REFUSED;
+                return false;
             }
             c->to = c->action == DR_DO_RENAME && take(r, "RENAME TO") ? take_name(r) : nullptr;
-            return *r->at == '\0' ? DR_OK : DR_INPUT;
+            return *r->at == '\0';
         }
     }
-    return DR_REFUSED;
+    return false;
 }
 
-static enum dr_code read_sql(struct reader *r, struct dr_store_command *c)
+static bool read_sql(struct reader *r, struct dr_store_command *c)
 {
     skip_space(r);
     const char *start = r->at;
@@ -186,17 +194,17 @@ static enum dr_code read_sql(struct reader *r, struct dr_store_command *c)
     while (*r->at != '\0' && *r->at != ';') {
         end = token_end(r);
         if (end == nullptr || dr_starts_with(r->at, "/*")) { /* MariaDB runs some comments */
-            return DR_INPUT;
+            return false;
         }
         r->at = end;
         skip_space(r);
     }
     const char *rest = r->at;
     r->at = keep(r, start, end);
-    enum dr_code rc = read_statement(r, c);
+    const bool is_known = read_statement(r, c);
     r->at = rest;
     bool is_always_alone = c->action == DR_DO_TRUNCATE || c->action == DR_DO_DROP_AFTER_GRACE;
-    return is_always_alone && *rest != '\0' ? DR_INPUT : rc;
+    return is_known && (!is_always_alone || *rest == '\0');
 }
 
 /* A plain word, or one in double quotes with \xHH escapes. */
@@ -223,43 +231,81 @@ static const char *take_redis_word(struct reader *r)
     return word;
 }
 
-static enum dr_code read_redis(struct reader *r, struct dr_store_command *c)
+static bool read_redis(struct reader *r, struct dr_store_command *c)
 {
     c->action = take(r, "SADD") ? DR_DO_ADD_MEMBER : DR_DO_REMOVE_MEMBER;
     if (c->action == DR_DO_REMOVE_MEMBER && !take(r, "SREM")) {
-        return DR_REFUSED;
+        return false;
     }
     c->set = take_redis_word(r);
     c->member = take_redis_word(r);
-    return *r->at == '\0' ? DR_OK : DR_INPUT;
+    return *r->at == '\0';
 }
 
-enum dr_code dr_store_legacy_text(const char **at, enum dr_legacy_form form, struct dr_arena *a,
-                                  struct dr_store_command *out, struct dr_err *err)
+static bool read_mongodb(struct reader *r, struct dr_store_command *c)
 {
-    struct reader r = {.at = *at, .form = form, .arena = a};
-    enum dr_code rc = form == DR_LEGACY_REDIS ? read_redis(&r, out) : read_sql(&r, out);
-    if (rc != DR_OK) {
-        return dr_fail(err, rc, "\"%.120s\" is not a command that drover writes", *at);
+    struct dr_jr fields;
+    struct dr_err ignored = {};
+    const size_t bytes = strcspn(r->at, "\n");
+    DR_AUTO(json) json_t *line = dr_json_parse_stored(r->at, bytes);
+    r->at += bytes;
+    if (line == nullptr) {
+        return false;
     }
-    *at = r.at;
-    return DR_OK;
-}
-
-void dr_store_legacy_line(struct dr_jr *r, struct dr_arena *a, struct dr_store_command *out)
-{
-    char *collection = dr_store_read_text(r, "drop_if_empty", a);
-    const char *database = dr_store_read_text(r, "drop_database_if_empty", a);
+    dr_jr_init(&fields, line, "command", &ignored);
+    char *collection = dr_store_read_text(&fields, "drop_if_empty", r->arena);
+    const char *database = dr_store_read_text(&fields, "drop_database_if_empty", r->arena);
     if (collection != nullptr) {
-        out->action = DR_DO_DROP_TABLE;
-        out->schema = strsep(&collection, ".");
-        out->table = collection;
+        c->action = DR_DO_DROP_TABLE;
+        c->schema = strsep(&collection, ".");
+        c->table = collection;
     } else if (database != nullptr) {
-        out->action = DR_DO_DROP_DATABASE;
-        out->schema = database;
+        c->action = DR_DO_DROP_DATABASE;
+        c->schema = database;
     } else {
-        out->action = DR_DO_DOCUMENT;
-        out->schema = dr_store_read_text(r, "db", a);
-        out->document = dr_store_read_document(r, "command", a);
+        c->action = DR_DO_DOCUMENT;
+        c->schema = dr_store_read_text(&fields, "db", r->arena);
+        c->document = dr_store_read_document(&fields, "command", r->arena);
     }
+    return dr_jr_finish(&fields) == DR_OK;
+}
+
+static bool read_command(struct reader *r, struct dr_store_command *c)
+{
+    if (r->form == FORM_MONGODB) {
+        return read_mongodb(r, c);
+    }
+    return r->form == FORM_REDIS ? read_redis(r, c) : read_sql(r, c);
+}
+
+/* FORM_COUNT for a store that had no commands. */
+static enum form form_of(const char *url)
+{
+    enum form form = 0;
+    while (form < FORM_COUNT && !dr_is_same_text(store_names[form], dr_url_engine(url))) {
+        form++;
+    }
+    return form;
+}
+
+const char *dr_store_upgrade_commands(const char *url, const char *text, struct dr_arena *a)
+{
+    static const char between[] = " \t\r\n;";
+    struct reader r = {.at = text + strspn(text, between), .form = form_of(url), .arena = a};
+    DR_AUTO(str) struct dr_str encoded = {};
+    if (r.form == FORM_COUNT) {
+        return text;
+    }
+    for (; *r.at != '\0'; r.at += strspn(r.at, between)) {
+        struct dr_store_command c = {};
+        if (!read_command(&r, &c)) {
+            return text;
+        }
+        dr_store_command_encode(&c, &encoded);
+    }
+    struct dr_store_command *first = nullptr;
+    struct dr_err ignored = {};
+    const bool is_valid =
+        dr_store_command_decode(dr_str_text(&encoded), a, &first, &ignored) == DR_OK;
+    return is_valid ? dr_arena_strdup(a, encoded.data) : text;
 }
