@@ -49,7 +49,7 @@ await travel({
     await until(async () => String(await offered('table')) === 'customers,orders');
     await fill({table: 'main.customers'});
     await see(MARKUP, '[role=status]');
-    assert.deepEqual(await offered('field'), ['id', 'name', MARKUP]);
+    assert.deepEqual(await offered('column'), ['id', 'name', MARKUP]);
     await checkLayout('job-offers');
   },
 

@@ -78,7 +78,7 @@ const journeys = {
 
   async 'wrong options are refused, and irreversible plans need an admin'() {
     const plan = async (options, role) => (await daemon.ask('/plans',
-      {kind: 'tenant.drop', keep: true, options: {store, database: 'acme', ...options}}, role)).status;
+      {kind: 'tenant.drop', keep: true, options: {url: store, database: 'acme', ...options}}, role)).status;
     for (const wrong of [{table: []}, {table: ['']}, {collection: 'x'}, {rate: 'fast'}, {'max-overrun': '1x'},
       {'dry-run': true}, {irreversible: 'no'}, {database: undefined}]) {
       assert.equal(await plan(wrong), 400, JSON.stringify(wrong));
