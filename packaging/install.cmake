@@ -61,7 +61,7 @@ install(DIRECTORY ${STAGE}/share/ DESTINATION share)
 install(FILES packaging/drover.service DESTINATION lib/systemd/system)
 install(FILES packaging/sysusers.conf DESTINATION lib/sysusers.d RENAME drover.conf)
 # The manual, and every file that it links to, at the same relative paths as in a clone.
-install(FILES README.md CONTRIBUTING.md SECURITY.md LICENSE DESTINATION share/doc/drover)
+install(FILES README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE DESTINATION share/doc/drover)
 install(DIRECTORY docs DESTINATION share/doc/drover)
 install(DIRECTORY api/proto DESTINATION share/doc/drover/api)
 foreach(file bench/README.md bench/application.svg clients/drover_table.py packaging/helm/values.yaml
