@@ -80,10 +80,9 @@ def flag(option: Json) -> str:
 
 
 def option_table(options: list[Json]) -> str:
-    return table(("option", "meaning", "other names"), (
+    return table(("option", "meaning"), (
         (codes([f"{flag(option)} {option['placeholder'] or ''}".strip()]),
-         "**Required.** " * option["required"] + escape(option["help"]),
-         codes(f"--{name}" for name in option["names"][1:])) for option in options))
+         "**Required.** " * option["required"] + escape(option["help"])) for option in options))
 
 
 def command_table(commands: list[Json]) -> str:

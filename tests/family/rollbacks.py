@@ -218,7 +218,7 @@ def test_a_failover_before_the_check_is_not_certified(site):
     """The rows have no key, so no collected key shows that they are back."""
     site.sql("CREATE TABLE audit (account int); INSERT INTO audit VALUES (42), (42), (0)")
     backup = Backup(site)
-    site.drover("tenant", "drop", "--store", site.url, "--yes", "--tenant-column", "account=42", code=KILLED,
+    site.drover("tenant", "drop", "--url", site.url, "--yes", "--tenant", "account=42", code=KILLED,
                 DROVER_FAULT="family.certified=kill")
     backup.restore()
     if site.dialect == "postgres":  # with a shorter log than at the plan, it would be refused as a copy

@@ -4,7 +4,7 @@
 set -u
 . "$(dirname "$0")/../lib.sh"
 make_cluster 200
-drop() { "$drover" tenant drop --store "sqlite:$top/cluster/cluster.db" --database acme "$@"; }
+drop() { "$drover" tenant drop --url "sqlite:$top/cluster/cluster.db" --database acme "$@"; }
 windows() { sed 's/$/ \r/' | iconv -f UTF-8 -t UTF-16; }
 from() { # from FILE COMMAND...
     input=$1
@@ -20,11 +20,11 @@ touch "$top/a.db"
 expect 0 "a table" -- "$drover" table create logs --columns 'id BIGINT PRIMARY KEY' --shards 2 --rf 1 \
     --node "sqlite:$top/a.db" --give-up 5m --yes
 bare='^warning: --grace-period 7\b.*\b7d\b'
-expect 0 "a bare hold in the plan" "$bare" -- "$drover" table drop logs --hold 7 --dry-run
+expect 0 "a bare hold in the plan" "$bare" -- "$drover" table drop logs --grace-period 7 --dry-run
 hold_s='[.step_list[].query | fromjson | .hold_s // empty]'
-expect_json 0 "is in seconds" "$hold_s == [7]" -- "$drover" table drop logs --hold 7 --dry-run
-expect 3 "and named before the question" "$bare" -- "$drover" table drop logs --hold 7
-expect_json 0 "a hold with a unit" "$hold_s == [604800]" -- "$drover" table drop logs --hold 1w --dry-run
+expect_json 0 "is in seconds" "$hold_s == [7]" -- "$drover" table drop logs --grace-period 7 --dry-run
+expect 3 "and named before the question" "$bare" -- "$drover" table drop logs --grace-period 7
+expect_json 0 "a hold with a unit" "$hold_s == [604800]" -- "$drover" table drop logs --grace-period 1w --dry-run
 holds "needs no warning" '.warnings == []'
 expect 0 "a bare age" '^warning: --older-than 30\b.*\b30s\b' -- "$drover" cleanup --older-than 30 --dry-run
 
@@ -37,9 +37,9 @@ truth "are routed like words" cmp -s "$out" "$top/routes"
 expect_error 4 "no ids" INPUT -- "$drover" table route logs -
 expect 0 "a dash as an id" '^-: shard' -- "$drover" table route logs -- -
 printf ' \r\n\n' >"$top/blank"
-expect_error 4 "no names are not all names" INPUT '^drover: --table: ' -- from blank drop --collection - --yes
+expect_error 4 "no names are not all names" INPUT '^drover: --table: ' -- from blank drop --table - --yes
 echo orders | windows >"$top/names"
-expect 0 "names from standard input" 'orders' -- from names drop --collection - --dry-run
+expect 0 "names from standard input" 'orders' -- from names drop --table - --dry-run
 
 # --- a job saved on Windows, planned in one zone and read in another ---
 fresh
@@ -47,7 +47,7 @@ job clean '{"kind":"tenant.drop","store":"@","database":"acme","tuning":{"rate":
 windows <"$top/clean" >"$top/saved"
 expect 0 "UTF-16 from a file" -- env TZ=Asia/Kolkata "$drover" plan "$top/saved" --save
 expect 0 "and from standard input" -- from saved "$drover" plan -
-expect 0 "the zone stays" 'Asia/Kolkata' -- env TZ=America/Denver "$drover" tune 1 --lanes 2 --json
+expect 0 "the zone stays" 'Asia/Kolkata' -- env TZ=America/Denver "$drover" tune 1 --concurrency 2 --json
 truth "the rate has its unit" grep -q '"rate": 10000' "$out"
 printf '{"note":"caf\351"}' >"$top/latin"
 expect 4 "another encoding is named" 'UTF-8' -- "$drover" plan "$top/latin"
@@ -68,7 +68,7 @@ port=$(reserve_port)
 pids="$pids $!"
 collection() { "$drover" collection "$@" --server "http://127.0.0.1:$port" --token-file "$top/token"; }
 truth "the daemon starts" until_true 60 curl -fs "http://127.0.0.1:$port/readyz"
-expect 0 "token files saved on Windows" -- collection create c --shard-number 2 --timeout 1m
+expect 0 "token files saved on Windows" -- collection create c --shards 2 --timeout 1m
 expect 0 "thousands of ids" '^5000: shard' -- from ids collection route c -
 echo '{"rate":"2k"}' | windows >"$top/body"
 expect 0 "a body saved on Windows" '"rate":2000' -- curl -sS -H "Authorization: Bearer $token" \

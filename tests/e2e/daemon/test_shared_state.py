@@ -175,7 +175,7 @@ def the_name_of_a_node_is_not_taken_for_that_of_a_store(site):
         nodes += "--node", f"{name}=sqlite:{machine.folder / name}"
     run(machine, "table", "create", "users", "--columns", "id int PRIMARY KEY", "--shards", 2, "--rf", 1, *nodes,
         "--yes")
-    run(machine, "table", "rebalance", "users", "--remove", "a", "--hold", "0s", "--yes")
+    run(machine, "table", "rebalance", "users", "--remove", "a", "--grace-period", "0s", "--yes")
     assert machine.drover("status", 2)["status"] == "done"
 
 
@@ -244,14 +244,14 @@ def what_cannot_work_is_refused(site):
     run(machine, "--state", url + "?schema=public", *purge("t"), code=INPUT)
     assert rows(site, "t") == whole
 
-    # The three spellings, an odd schema, a password from the environment, and cleanup's own --state.
+    # The three spellings, an odd schema, a password from the environment, and cleanup's --history.
     odd = url_at(site.state, machine.gates[0].port, has_password=False) + "?schema=" + urllib.parse.quote("a \"b'; ?1")
     submit(machine, "t", DROVER_STATE=odd, PGPASSWORD=site.state.password)
     run(machine, "--state", odd, "status", 1, PGPASSWORD=site.state.password)
     named = Machine(site, config={"state": "ours", "stores": {"ours": {"url": odd, "password_env": "P"}}})
     run(named, "status", 1, DROVER_STATE="", P=site.state.password)
     submit(machine, "t")
-    for words, parts in ((("--state",), ["state"]), (("--state", "--state", url), ["state"]),
+    for words, parts in ((("--history",), ["state"]), (("--history", "--state", url), ["state"]),
                          (("--queue", f"--state={url}"), ["queue"])):
         assert [action["what"] for action in machine.drover("cleanup", "--dry-run", *words)["actions_taken"]] == parts
 

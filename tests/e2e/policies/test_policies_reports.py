@@ -135,7 +135,7 @@ def rows_that_are_kept_on_purpose_are_not_overdue(site):
              "INSERT INTO other VALUES (1, '2001-01-01'), (2, '2002-01-01'), (3, '2030-11-30'), (4, '2030-12-03'),"
              " (5, '2030-12-04'), (6, '2031-01-01'); INSERT INTO child VALUES (1);")
     site.write(p={**BY_AGE, "table": "other", "skip_referenced": True})
-    site.drover("legal-hold", "add", "case", "--url", "shop", "--table", "other", "--where", "id = 2", "--reason", "r")
+    site.drover("legal-hold", "add", "case", "--url", "shop", "--table", "other", "--where", "id = 2", "--note", "r")
     measured, = site.policy("list", "--measure")["policies"]
     assert measured["oldest_overdue"].startswith("2030-11-30") and measured["overdue_seconds"] // 86400 == 2, measured
     for day, status in (2, "done"), (3, "done"), (4, "done"), (5, "nothing_due"):
@@ -293,7 +293,7 @@ def the_report_shows_missed_nights_undated_rows_and_held_archives(site):
     assert gaps() == [("2031-01-09", 1), ("2031-01-04", 4)]
     assert gaps("--from", "2031-01-05", "--to", "2031-01-06") == [("2031-01-05", 2)]
     assert site.policy("report")["policies"][0]["archives_held"] == 0
-    site.drover("legal-hold", "add", "case", "--url", "shop", "--table", "t", "--where", "id < 20", "--reason", "claim")
+    site.drover("legal-hold", "add", "case", "--url", "shop", "--table", "t", "--where", "id < 20", "--note", "claim")
     entry = site.policy("report")["policies"][0]
     assert (entry["missed"], entry["undated"], entry["archives_held"]) == (5, 3, 1)
 

@@ -276,7 +276,7 @@ def test_a_tenant_goes_and_others_stay(site):
              "INSERT INTO projects VALUES (1, 42), (2, 42), (3, 0); INSERT INTO audit VALUES (42), (42), (0);"
              "INSERT INTO tasks VALUES (1, 42, 1), (2, 0, 2), (3, 42, 3); INSERT INTO files VALUES (1, 1), (2, 2)")
     before = site.content()
-    drop = ["tenant", "drop", "--store", site.url, "--yes", "--tenant-column"]
+    drop = ["tenant", "drop", "--url", site.url, "--yes", "--tenant"]
     site.drover(*drop[:-1], code=USAGE)
     site.drover(*drop, "", code=USAGE)
     site.drover(*drop, "account=", code=INPUT)
@@ -297,8 +297,8 @@ def test_a_collation_that_selects_other_spellings_is_warned_of(site):
              f"c {'listed' if site.kind == 'postgres' else 'varbinary(9)'}, at date);"
              "INSERT INTO t VALUES (1, 'aB', 'aB', 'aB', '2020-01-01')")
     for column in "abc":
-        plans = (site.drover("tenant", "drop", "--url", site.url, "--dry-run", "--tenant-column", f"{column}=aB"),
-                 site.purge("--table", "t", "--older-than", "1y", "--field", "at", "--age-per", column,
+        plans = (site.drover("tenant", "drop", "--url", site.url, "--dry-run", "--tenant", f"{column}=aB"),
+                 site.purge("--table", "t", "--older-than", "1y", "--column", "at", "--age-per", column,
                             "--age-for", "aB=1d", "--allow-scan", "--dry-run"))
         same(["spellings" in plan for plan in plans], [column == "a"] * 2)
 
@@ -310,7 +310,7 @@ def test_identical_rows_of_a_tenant_come_back_from_many_batches(site):
     before = site.content()
     for more in {}, dict(code=KILLED, DROVER_FAULT="family.committed@2=kill"):
         site.forget()
-        site.drover("tenant", "drop", "--store", site.url, "--yes", "--tenant-column", "account=42", "--batch-max", "3",
+        site.drover("tenant", "drop", "--url", site.url, "--yes", "--tenant", "account=42", "--batch-max", "3",
                     **more)
         site.drover(*ROLLBACK, code=KILLED, DROVER_FAULT="family.committed@1=kill")
         roll_back(site, before)
@@ -320,7 +320,7 @@ def test_identical_rows_of_a_tenant_come_back_from_many_batches(site):
 def test_a_live_application_loses_nothing(site):
     create_shop(site, 200)
     with Application(site, 200) as application:
-        site.purge(*LEFT, "--batch-max", "200", "--drift", "100")
+        site.purge(*LEFT, "--batch-max", "200", "--max-overrun", "100")
     print(f"{site.kind}: the application had {application}")
     # MySQL cannot switch lock waits off, so there the application may be chosen to end a deadlock.
     assert set(application.errors) <= {"foreign key", *(["deadlock"] if site.kind == "mysql" else [])}
@@ -348,7 +348,7 @@ def test_a_login_that_may_skip_the_servers_checks_leaves_no_orphan(site):
     with site.may_skip_checks():
         create_shop(site, 200)
         with Application(site, 200):
-            assert skipped("--batch-max", "200", "--drift", "100")
+            assert skipped("--batch-max", "200", "--max-overrun", "100")
         for table, parent, _ in CHILDREN:
             same(site.numbers(f"SELECT id FROM {table} WHERE parent NOT IN (SELECT id FROM {parent})"), [])
         site.sql("UPDATE users SET has_left = 1 WHERE id = 2; CREATE TRIGGER t BEFORE UPDATE ON items FOR EACH ROW "
@@ -478,8 +478,8 @@ def test_links_cross_schemas_but_not_tenants(site):
              "INSERT INTO billing.users VALUES (4, 42, 1), (5, 0, 2), (6, 0, 3);"
              "INSERT INTO cards VALUES (4), (5); INSERT INTO billing.log VALUES (4), (6)")
     before = site.content()
-    site.drover("tenant", "drop", "--store", site.url, "--database", site.database, "--yes",
-                "--tenant-column", "account=42", "--relation", "billing.log.b=billing.users")
+    site.drover("tenant", "drop", "--url", site.url, "--database", site.database, "--yes",
+                "--tenant", "account=42", "--relation", "billing.log.b=billing.users")
     same([site.numbers(f"SELECT * FROM {t}") for t in site.tables], [[2, 3], [5, 6], [5], [6]])
     roll_back(site, before)
     site.sql("DROP TABLE cards, billing.users")
@@ -533,7 +533,7 @@ def test_late_orphans_go_at_every_level_and_no_new_row_inherits_them(site):
              "INSERT INTO users VALUES (1, 1), (2, 0);"
              "INSERT INTO orders VALUES (1, 1), (2, 2), (3, 1), (4, 1), (5, 1)")
     relations = [f"--relation={r}" for r in ("orders.u=users", "items.o=orders", "tags.i=items", "claims.i=items")]
-    site.purge(*LEFT, *relations, "--keep", "claims", "--batch-max", "5", "--drift", "1000", code=KILLED,
+    site.purge(*LEFT, *relations, "--keep", "claims", "--batch-max", "5", "--max-overrun", "1000", code=KILLED,
                DROVER_FAULT="family.committed=kill")
 
     # Children of deleted orders arrive, and order 3 gets a new owner.
@@ -615,7 +615,7 @@ def test_a_reference_that_is_set_to_its_default_comes_back(site):
 def test_a_purge_runs_again_after_a_partial_rollback(site):
     schema = Schema("cycle").load(site)
     site.purge(*schema.options)
-    site.drover(*ROLLBACK, "--to", "1")
+    site.drover(*ROLLBACK, "--to-step", "1")
     same(site.content(), schema.before)
     site.drover(*GO_ON)
     same(site.content(), schema.after)

@@ -138,7 +138,7 @@ def moved_rows_leave_the_history_table_again(db):
     for fault in "", "erase.before@3=kill":
         whole = begin(db)
         db.sql("DROP TABLE IF EXISTS old_orders;")
-        purge(db, "id <= 300", options=("--dest", db.url, "--dest-table", "old_orders"), fault=fault,
+        purge(db, "id <= 300", options=("--dest", db.url, "--into", "old_orders"), fault=fault,
               code=KILLED if fault else 0)
         backup = lose(db.data)
         purge(db, "id > 550")

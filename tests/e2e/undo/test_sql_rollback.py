@@ -142,9 +142,9 @@ def a_rehearsal_that_fails_refuses_the_plan(db):
         said = db.purge("doomed", "id < 3", *options, url=url, code=REFUSED)
         assert "--irreversible" in said and "--allow-rejected" in said
     assert len(db.rows("doomed")) == 5
-    db.purge("doomed", "id < 2", "--allow-misfits", url=url)
+    db.purge("doomed", "id < 2", "--allow-rejected", url=url)
     assert roll_back(db, code=BLOCKED) == (0, 0, 1)
-    db.purge("doomed", "id < 3", "--allow-misfits", "--with-children", url=url)
+    db.purge("doomed", "id < 3", "--allow-rejected", "--with-children", url=url)
     assert roll_back(db, code=BLOCKED) == (0, 0, 1)
     assert db.rows("doomed") == ["3", "4", "5"]
 
@@ -156,17 +156,18 @@ def orphans_are_archived_on_request_and_come_back_with_their_parent(db):
     link = "ALTER TABLE sale ADD FOREIGN KEY (buyer) REFERENCES buyer (id)"
     db.sql(f"{link} NOT VALID;" if db.kind == "postgres" else f"SET foreign_key_checks = 0; {link};")
     whole = db.rows("sale")
-    place = "--url", db.url, "--database", "public" if db.kind == "postgres" else "drover", "--collection", "sale"
+    place = "--url", db.url, "--database", "public" if db.kind == "postgres" else "drover"
     purge = db.job("sale", "id <= 10")
     for words, rows in ((purge, 10), ((*purge, "--with-children"), 10),
-                        ((*purge, "--dest", db.url, "--dest-table", "old_sale"), 10),
-                        (("purge", *place, "--filter", '{"id": {"le": 10}}', "--allow-scan", "--yes"), 10),
-                        (("tenant", "drop", *place, "--yes"), 20)):
+                        ((*purge, "--dest", db.url, "--into", "old_sale"), 10),
+                        (("purge", *place, "--collection", "sale", "--filter", '{"id": {"le": 10}}', "--allow-scan",
+                          "--yes"), 10),
+                        (("tenant", "drop", *place, "--table", "sale", "--yes"), 20)):
         shutil.rmtree(db.data, ignore_errors=True)
         assert "--allow-rejected" in db.drover(*words, "--dry-run", code=0 if db.kind == "postgres" else REFUSED)
-        plan = json.JSONDecoder().raw_decode(db.drover(*words, "--allow-misfits", "--dry-run", "--json"))[0]
+        plan = json.JSONDecoder().raw_decode(db.drover(*words, "--allow-rejected", "--dry-run", "--json"))[0]
         assert any("sale" in warning["message"] for warning in plan["warnings"]), plan
-        db.drover(*words, "--allow-misfits")
+        db.drover(*words, "--allow-rejected")
         assert len(db.rows("sale")) == 20 - rows, words
         db.drover("archive", "find", "--table", "sale", "--key", "1")
         assert roll_back(db, code=BLOCKED) == (rows // 2, 0, rows // 2), words
@@ -205,7 +206,7 @@ def dropping_a_tenant_needs_the_right_to_create_its_tables(db):
         db.admin("CREATE DATABASE tenant; CREATE TABLE tenant.t (id int PRIMARY KEY); INSERT INTO tenant.t VALUES (1);")
         url = login(db, "keeper", "SELECT ON drover.*", "SELECT, INSERT, UPDATE, DELETE, DROP ON tenant.*")
     shutil.rmtree(db.data, ignore_errors=True)
-    job = "tenant", "drop", "--store", url, "--database", "tenant", "--drop-when-empty", "--yes"
+    job = "tenant", "drop", "--url", url, "--database", "tenant", "--drop-when-empty", "--yes"
     assert "CREATE" in db.drover(*job, code=REFUSED)
     db.admin(f"GRANT CREATE ON {'SCHEMA tenant' if db.kind == 'postgres' else 'tenant.*'} TO keeper")
     db.drover(*job)
@@ -247,7 +248,7 @@ def a_row_above_the_packet_limit_stays(db):
         assert db.rows("bulky", columns=columns) == kept
         db.drover("rollback", "1", "--yes")
         assert db.rows("bulky", columns=columns) == whole
-        db.purge("bulky", "id < 9", "--allow-misfits")
+        db.purge("bulky", "id < 9", "--allow-rejected")
         assert roll_back(db, code=BLOCKED) == (7, 0, 1)
         db.admin("SET GLOBAL max_allowed_packet = 67108864")
         assert roll_back(db) == (8, 0, 0)
@@ -366,12 +367,12 @@ def a_database_that_is_not_in_utf8_keeps_its_bytes(db):
 def text_that_is_not_utf8_is_refused_or_shown(db):
     db.sql("CREATE TABLE par (id int PRIMARY KEY); INSERT INTO par VALUES (1), (9);")
     db.purge("par", "id = 1")
-    run_drover(db.data, "rollback", "1", "--yes", "--reason", b"caf\xe9", text=False)
+    run_drover(db.data, "rollback", "1", "--yes", "--note", b"caf\xe9", text=False)
     for history in "audit", "rollbacks":
         assert "caf" in json.dumps(json.loads(db.drover(history, "--json")))
     subprocess.run([*db.shell, b'CREATE TABLE kid (id int PRIMARY KEY, p int REFERENCES par, "w\xe9" int);'
                     b"CREATE INDEX kid_p ON kid (p); INSERT INTO kid VALUES (1, 1, 1)"], check=True)
-    db.purge("kid", "id = 1", "--whole-table", code=INPUT)
+    db.purge("kid", "id = 1", "--allow-all", code=INPUT)
     db.purge("par", "id = 1", "--with-children", code=INPUT)
     db.sql("DROP TABLE kid; DROP TABLE par;")
 
