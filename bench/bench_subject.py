@@ -62,8 +62,8 @@ def one_user(drover: str, db: Database) -> None:
     db.sql(wide_site.script(db.dialect))
     path = pathlib.Path(f"{db.folder}-map.yaml")
     drafted = without_reviews(run("subject", "map", "--url", db.url))
-    maps = {"plain": wide_site.PLAIN_MAP.format(url=db.url), "drafted": drafted,
-            "seven-place": wide_site.PLACES_MAP.format(url=db.url)}
+    maps = {"plain": wide_site.subject_map(db.url), "drafted": drafted,
+            "seven-place": wide_site.subject_map(db.url, wide_site.PLACES)}
     for user, (title, text) in enumerate(maps.items(), 1):
         path.write_text(text.replace(db.url.replace(f":{db.password_url}@", "@"), db.url))
         begin = time.monotonic()

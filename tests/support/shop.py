@@ -22,6 +22,7 @@ from qdrant_standin import Qdrant
 from s3_client import s3_server, send, why_no_bucket
 from sql_database import Database, why_missing as why_no_sql
 from harness import start_command
+from subject_maps import review
 
 TABLES = ("users", "orders", "items", "invoices", "invoice_lines", "reviews", "events", "consents", "newsletter")
 SCHEMA = """
@@ -40,7 +41,13 @@ CREATE TABLE newsletter (email text PRIMARY KEY);
     "users (invited_by)", "orders (user_id)", "invoices (user_id)", "invoices (order_id)", "invoice_lines (invoice_id)",
     "reviews (user_id)", "events (actor_id)", "consents (user_id)"))
 MAP = """
+version: 3
 identities: [email, user_id]
+links:
+  shop:
+    - owner: [orders.user_id, items.order_id, reviews.user_id, invoices.user_id, invoices.order_id]
+    - owner: invoice_lines.invoice_id
+    - mention: users.invited_by
 places:
   users:
     store: shop
@@ -137,6 +144,10 @@ class Shop(contextlib.ExitStack):
         (self.data / "drover.json").write_text(json.dumps({"stores": self.urls}))
         (self.data / "drover.json").chmod(0o600)
         (self.data / "subject-map.yaml").write_text(MAP)
+
+    def review(self):
+        """An erasure is only verified after this."""
+        review(self.data, self.data / "subject-map.yaml", variables={"HOME": str(self.folder), "XDG_CONFIG_HOME": ""})
 
     def objects(self):
         names, after = [], ""

@@ -4,16 +4,14 @@
 Foreign keys are as Django declares them: NO ACTION, indexed, and on PostgreSQL deferred. 40 tables refer to the user,
 and 32 more refer to those, on three further levels."""
 import contextlib
+import json
 import pathlib
 import re
 
 TABLES, DIRECT, REACHED, ROWS = 142, 40, 72, 39
 USERS = range(1, 21)
 FILLED = {0: 3, 1: 3, 2: 3, 3: 3, 4: 3, 5: 3, 6: 2, 7: 2, 8: 2, 9: 2, 40: 3, 41: 3, 42: 3, 58: 3}  # a user's rows
-PLAIN_MAP = "identities: [email]\nplaces:\n  auth_user:\n    store: {url}\n    find: {{email: email}}\n"
-PLACES = range(3, 9)  # the tables that PLACES_MAP erases by jobs of their own
-PLACES_MAP = PLAIN_MAP + "".join(f"  app_model{n:03}:\n    store: {{url}}\n    find: {{{{user_id: auth_user.id}}}}\n"
-                                 for n in PLACES)
+PLACES = range(3, 9)  # tables that a map may erase by jobs of their own
 SERVER_OPTIONS = {"postgres": ["-c", "log_statement=all"], "mariadb": ["--general-log", "--general-log-file=queries"]}
 SERVER_OPTIONS["mysql"] = SERVER_OPTIONS["mariadb"]
 
@@ -35,6 +33,20 @@ def references(n):
         parent = (n - DIRECT) % 14 if n < 58 else n - 18 if n < 68 else n - 10
         return [("parent_id", parent, False), *[("other_id", n % 7, True)] * (n % 5 == 0), *lookup]
     return [("parent_id", n - 20, False)] if n >= REACHED + 20 else []
+
+
+def subject_map(url, places=(), schema=None):
+    """The text of a map. A table's first key owns its rows. `places` are the tables with a place of their own."""
+    links = {"owner": [], "mention": [], "unrelated": []}
+    for n in range(REACHED):
+        for position, (column, _, _) in enumerate(references(n)):
+            other_meaning = "unrelated" if column == "kind_id" else "mention"
+            links["owner" if position == 0 else other_meaning].append(f"{name(n)}.{column}")
+    finds = {None: {"email": "email"}} | dict.fromkeys(places, {"user_id": "auth_user.id"})
+    store = {"store": "db", "database": schema} if schema else {"store": "db"}
+    return json.dumps({"version": 3, "identities": ["email"], "stores": {"db": url},
+                       "links": {"db": [{meaning: names} for meaning, names in links.items()]},
+                       "places": {name(n): store | {"find": find} for n, find in finds.items()}})
 
 
 def create(n, dialect):

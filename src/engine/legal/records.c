@@ -385,6 +385,10 @@ static enum dr_code examine_person(struct dr_queue *q, struct addition *a, struc
     DR_AUTO(subject_map) struct dr_subject_map *map = nullptr;
     DR_AUTO(json) json_t *people = nullptr, *found = nullptr;
     DR_TRY(dr_subject_map_load(a->map, &map, err));
+    if (a->is_extension) { /* an earlier release may have stored the hold */
+        DR_TRY(dr_subject_service()->renew(&map, DR_SUBJECT_FOR_HOLD, err));
+    }
+    DR_TRY(dr_subject_map_check_version(map, err));
     DR_TRY(dr_subject_people_read(map, a->person, nullptr, &people, err));
     if (json_array_size(people) != 1) {
         return dr_fail(err, DR_INPUT, "a hold names one person; give each identity once");

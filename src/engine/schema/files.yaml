@@ -162,14 +162,14 @@ place:
     reason: {<<: *text, description: why the items stay; the certificate quotes it}
     elements: {<<: *text, description: an array of which only the elements that match are masked and reported}
     people: {<<: *flag, description: whether each item is one person}
-    owners: {<<: *name_or_names, description: before version 3; columns whose reference makes a row the person's}
-    mentions: {<<: *name_or_names, description: before version 3; columns that only name the person in somebody else's row}
+    owners: {<<: *name_or_names, description: 'only in a map for `subject convert`; use `owner` under `links`'}
+    mentions: {<<: *name_or_names, description: 'with `find` and `mask`: columns that only name the person in somebody else''s row'}
     shared: {<<: *text, enum: [erase, keep], description: what happens to items that also belong to others}
-    review: {<<: *text, description: 'an open question; `subject check` fails, and from version 2 on the entry is skipped'}
+    review: {<<: *text, description: 'an open question; `subject check` fails, and the entry is skipped'}
     not_exported: {<<: *name_or_names, description: columns or fields that the access report leaves out}
     relations:
       type: array
-      description: before version 3; references that the database does not declare
+      description: 'only in a map for `subject convert`; use `to` under `links`'
       items:
         <<: *closed
         required: [column, of]
@@ -211,15 +211,15 @@ links: &links
 map: &map
   <<: *closed
   title: drover's map of where a person is
-  required: [identities, places]
+  required: [version, identities, places]
   properties:
-    version: {type: integer, minimum: 1, maximum: 3, description: 'with 3, `links` decides what each link means; from 2 on, an entry is skipped while it has a `review`'}
+    version: {type: integer, minimum: 3, maximum: 3, description: '`subject convert` rewrites a map with a lower one, or without any'}
     identities: {<<: *texts, description: 'what a request can name a person by, such as email'}
     stores: {<<: *object, description: URLs by name, additionalProperties: *text}
     places: {<<: *object, description: where people are stored, additionalProperties: {allOf: [*place, {anyOf: [{required: [store]}, {required: [outside, send]}]}]}}
     links:
       <<: *object
-      description: for each SQL store, what its links mean; needs version 3
+      description: for each SQL store, what its links mean
       additionalProperties:
         type: array
         items:

@@ -7,6 +7,7 @@
 #include "engine/expiry/erasures.h"
 #include "engine/privacy/subject/review.h"
 #include "engine/queue/queue.h"
+#include "jobs/subject_erase/convert/convert.h"
 #include "jobs/subject_erase/kind_private.h"
 
 constexpr int TELLING_DIGITS_MIN = 6;
@@ -72,7 +73,7 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
 {
     struct subject_erasure *e = r->details;
     const json_t *people = nullptr, *known = nullptr, *map = nullptr, *ignored = nullptr;
-    const char *identity = nullptr, *name = "map", *reviewed = nullptr;
+    const char *identity = nullptr, *name = DR_SUBJECT_UNNAMED_MAP, *reviewed = nullptr;
     struct dr_date received = {}, since = {};
     uint64_t count = 0;
     const bool is_stored = dr_jr_u64(jr, "people_count", false, 0, DR_SUBJECT_PEOPLE_MAX, &count);
@@ -108,6 +109,8 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
                                err);
     }
     DR_TRY(rc);
+    /* A replay repeats erasures that may be older than version 3, so it converts its map. */
+    DR_TRY(e->is_replay ? DR_OK : dr_subject_map_check_version(e->map, err));
     DR_TRY(map != nullptr ? dr_review_parse(e->map, reviewed, err) : DR_OK);
     if (e->known != nullptr &&
         (people == nullptr || (json_is_array(people) && json_array_size(people) == 0))) {
@@ -225,7 +228,10 @@ static enum dr_code find(struct dr_queue *q, const struct dr_subject_map *map, c
 /* Every program that has the kinds links this file, and so has the service. */
 __attribute__((constructor)) static void register_service(void)
 {
-    static const struct dr_subject_service service = {&dr_subject_erase_kind, find,
-                                                      subject_explain_map, subject_rows_are_gone};
+    static const struct dr_subject_service service = {.kind = &dr_subject_erase_kind,
+                                                      .find = find,
+                                                      .convert = subject_convert_map,
+                                                      .renew = subject_renew_map,
+                                                      .is_empty = subject_rows_are_gone};
     dr_subject_service_register(&service);
 }

@@ -166,10 +166,8 @@ static json_t *site_json(struct dr_plan *p, const struct subject_search *s,
                              "searched", site->is_searched && !site->is_partial, "root",
                              (json_int_t)site->root->index, "shared", (json_int_t)site->shared,
                              "keeps_shared", site->sharing == DR_SUBJECT_SHARED_KEEP);
-    if (dr_subject_map_has_links(s->map)) {
-        dr_json_put(&json, "blocked", json_integer((json_int_t)site->blocked));
-        dr_json_put(&json, "is_unreached", json_boolean(site->is_unreached));
-    }
+    dr_json_put(&json, "blocked", json_integer((json_int_t)site->blocked));
+    dr_json_put(&json, "is_unreached", json_boolean(site->is_unreached));
     return json;
 }
 
@@ -200,11 +198,9 @@ static void add_certificate(struct dr_plan *p, struct subject_erasure *e, size_t
     dr_json_put(&command, "left_parents", json_incref(s->left_parents));
     dr_json_put(&command, "left_copies", json_incref(s->left_copies));
     dr_json_put(&command, "not_searched", json_incref(s->unsearched));
-    if (dr_subject_map_has_links(e->map)) {
-        dr_json_put(&command, "link_facts",
-                    json_pack("{s:O, s:O, s:O}", "links", s->decided_links, "open_links",
-                              s->open_links, "unused_identities", s->unused_identities));
-    }
+    dr_json_put(&command, "link_facts",
+                json_pack("{s:O, s:O, s:O}", "links", s->decided_links, "open_links", s->open_links,
+                          "unused_identities", s->unused_identities));
     dr_json_put(&command, "schema_reviewed", json_boolean(e->map->reviewed != nullptr));
     dr_json_put(&command, "unreviewed", json_incref(e->unreviewed));
     dr_json_put(&command, "unmasked", json_incref(e->unmasked));

@@ -65,9 +65,9 @@ static void compare_store(struct subject_erasure *e, const struct subject_site *
 static void report_missing_review(struct subject_search *s, const struct dr_subject_place *p)
 {
     DR_AUTO(json) json_t *scope = dr_review_scope(s->map, p); /* NULL after a store's first place */
-    dr_warn(s->warnings, DR_WARN_NOT_REVIEWED, DR_REVIEW_IS_MISSING "%s", s->map->name,
-            s->map->version > 1 ? ", or the erasure will not be verified" : "");
-    if (s->map->version > 1 && scope != nullptr) {
+    dr_warn(s->warnings, DR_WARN_NOT_REVIEWED,
+            DR_REVIEW_IS_MISSING ", or the erasure will not be verified", s->map->name);
+    if (scope != nullptr) {
         subject_push(s, s->unsearched,
                      json_pack("{s:s, s:s, s:s}", "store", p->store, "table", "*", "reason",
                                "the map may lack tables; run drover subject review"));

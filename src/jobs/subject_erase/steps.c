@@ -15,6 +15,7 @@
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/retired.h"
 #include "engine/plan/warnings.h"
+#include "jobs/subject_erase/convert/convert.h"
 #include "jobs/subject_erase/steps_private.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/db/sqldb_spare.h"
@@ -427,6 +428,7 @@ enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_conte
         return dr_fail_as(err, e->no_map.code, &e->no_map);
     }
     if (e->is_replay) {
+        DR_TRY(subject_renew_map(&e->map, DR_SUBJECT_FOR_ERASURE, err));
         e->map->outside_count = 0; /* the first erasure tells them */
         DR_TRY(subject_replay_prepare(r, context, err));
     }

@@ -49,24 +49,11 @@ static bool has_type(const json_t *types, const char *type)
     return dr_json_lists(types, type) || dr_json_lists(types, "all");
 }
 
-/* The keys that say whose a row is came together with these types, and so imply them until
- * version 2. */
-static bool map_fails_on(const struct dr_subject_map *m, const char *type)
-{
-    bool has_roles = false;
-    for (uint32_t i = 0; m->fail_on == nullptr && m->version < 2 && i < m->place_count; i++) {
-        const struct dr_subject_place *p = m->place[i];
-        has_roles |= p->people != nullptr || p->owners != nullptr || p->mentions != nullptr;
-    }
-    return has_roles ? dr_is_listed(type, "unmapped unsearched polymorphic key_value json")
-                     : has_type(m->fail_on, type);
-}
-
 static bool is_requested(const struct check *c, const char *type)
 {
     bool fails = has_type(c->query->fail_on, type);
     for (size_t i = 0; !fails && i < c->query->map_count; i++) {
-        fails = map_fails_on(c->query->map[i], type);
+        fails = has_type(c->query->map[i]->fail_on, type);
     }
     return fails;
 }
@@ -91,37 +78,14 @@ static json_t *table_of(const struct site *s, const struct dr_subject_place *p)
                : nullptr;
 }
 
-static void mark_relations(struct check *c, const struct site *s, const struct dr_subject_place *p)
+/* A place that only clears its own lookup names the columns under "mentions". */
+static void mark_mentions(struct check *c, const struct site *s, const struct dr_subject_place *p)
 {
-    json_t *own = table_of(s, p);
-    for (size_t i = 0; own != nullptr && i < json_array_size(p->relations); i++) {
-        const json_t *relation = json_array_get(p->relations, i);
-        const char *name = dr_json_get_text(relation, "table");
-        const json_t *table =
-            name != nullptr ? draft_find_table(s->outline, p->database, name) : own;
-        json_t *link = json_pack("{s:O, s:s?, s:O}", "columns", json_object_get(relation, "column"),
-                                 "database", p->database, "table", json_object_get(relation, "of"));
-        if (table != nullptr && json_array_append((json_t *)links_of(table), link) == 0) {
-            (void)draft_add_child(s->outline, table, link);
-        }
-        json_decref(link);
-    }
-}
-
-static void mark_roles(struct check *c, const struct site *s, const struct dr_subject_place *p)
-{
-    const json_t *links = links_of(table_of(s, p));
-    DR_JSON_EACH (link, links) {
-        bool is_owner = false,
-             is_mention = p->owners != nullptr || dr_json_get_flag(link, "is_mention");
-        for (size_t k = 0; k < json_array_size(columns_of(link)); k++) {
-            is_owner = is_owner || draft_is_among(p->owners, json_array_get(columns_of(link), k));
-            is_mention =
-                is_mention || draft_is_among(p->mentions, json_array_get(columns_of(link), k));
-        }
-        if (!dr_json_get_flag(link, "is_owner")) { /* in another place */
-            set_mark(link, "is_owner", is_owner);
-            set_mark(link, "is_mention", is_mention && !is_owner);
+    DR_JSON_EACH (link, links_of(table_of(s, p))) {
+        DR_JSON_EACH (column, columns_of(link)) {
+            if (draft_is_among(p->mentions, column) && !dr_json_get_flag(link, "is_owner")) {
+                set_mark(link, "is_mention", true);
+            }
         }
     }
 }
@@ -167,9 +131,7 @@ static void mark_place(struct check *c, const struct site *s, const struct dr_su
     const bool only_mentions = p->link != nullptr && p->link->proposed == DR_SUBJECT_MENTION;
     if (table != nullptr && (p->is_table_rule || only_mentions)) {
         (void)mark_lookups(table, p);
-    } else if (table != nullptr &&
-               (p->root == nullptr || (!dr_json_get_flag(table, "is_placed") &&
-                                       (p->mentions == nullptr || p->owners != nullptr)))) {
+    } else if (table != nullptr && (p->root == nullptr || !dr_json_get_flag(table, "is_placed"))) {
         json_decref(draft_reach(s->outline, table, mark_lookups(table, p)));
     } else if (table == nullptr && p->link == nullptr &&
                (p->traits->is_sql || draft_store(s->outline)->outline == DR_OUTLINE_GROUPS) &&
@@ -272,10 +234,10 @@ static void report_links(struct check *c, const struct site *s, const json_t *fi
     }
 }
 
-/* The store's URL in a map with links, or NULL. */
+/* The store's URL in the map, or NULL. */
 static const char *url_in(const struct dr_subject_map *m, const struct site *s)
 {
-    for (uint32_t i = 0; dr_subject_map_has_links(m) && i < m->place_count; i++) {
+    for (uint32_t i = 0; i < m->place_count; i++) {
         if (m->place[i]->traits->is_sql && is_same_store(m->place[i]->url, s->url)) {
             return m->place[i]->url;
         }
@@ -287,11 +249,10 @@ static void mark_maps(struct check *c, const struct site *s)
 {
     const struct dr_coverage_query *q = c->query;
     DR_AUTO(json) json_t *findings = json_array();
-    for_each_place(c, s, mark_relations);
     for (size_t i = 0; i < q->map_count; i++) {
         draft_mark_links(s->outline, q->map[i], url_in(q->map[i], s), findings);
     }
-    for_each_place(c, s, mark_roles);
+    for_each_place(c, s, mark_mentions);
     for_each_place(c, s, mark_place);
     for (size_t i = 0; i < q->map_count; i++) {
         mark_excuses(s, q->map[i]);

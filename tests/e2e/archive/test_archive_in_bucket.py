@@ -393,7 +393,7 @@ def an_importer_keeps_what_the_owner_holds_or_has_gone_on_with(db):
         shutil.rmtree(importer)
         db.drover("archive", "import")
         db.data = owner
-        db.drover("legal-hold", "add", "case", "--url", db.url, "--table", table, "--reason", "case 17")
+        db.drover("legal-hold", "add", "case", "--url", db.url, "--table", table, "--note", "case 17")
         db.data = importer
         assert not sweep_later(db, code=(0, REFUSED))
     finally:
@@ -493,7 +493,8 @@ def what_object_lock_keeps_is_reported_until_it_is_gone(db):
         db.drover(*purge, "--where", "id = 1")
         db.drover(*purge, "--where", "id = 2", "--irreversible")
         with open(db.folder + "-map.json", "w") as file:
-            json.dump({"identities": ["user"], "stores": {"app": db.url},
+            json.dump({"version": 3, "identities": ["user"], "stores": {"app": db.url},
+                       "links": {"app": [{"unrelated": f"{table}c.up"}]},
                        "places": {f"{table}c": {"store": "app", "find": [{"id": "user"}]}}}, file)
         db.drover("subject", "erase", "--map", file.name, "user=7", "--yes")
         db.drover("subject", "finalize", "4", "--yes", code=REFUSED)
@@ -548,7 +549,7 @@ def a_restore_is_noticed_under_a_new_prefix_and_lost_archives_stay_reported(db):
     jobs = {upto: db.job(table, f"id <= {upto}") for upto in (200, 300)}
     db.purge(table, "id <= 100")
     shutil.copytree(db.data, backup := f"{db.folder}-{table}-backup")
-    db.drover("legal-hold", "add", "x", "--url", db.url, "--table", table, "--where", "id = 250", "--reason", "x")
+    db.drover("legal-hold", "add", "x", "--url", db.url, "--table", table, "--where", "id = 250", "--note", "x")
     db.drover(*jobs[200])
     shutil.rmtree(db.data)
     os.rename(backup, db.data)
@@ -588,7 +589,7 @@ def another_server_without_the_mark_is_refused(db):
         db.drover(*jobs[200], code=REFUSED)
         db.drover("run", "1", "--yes", code=BLOCKED)
         assert not ask(db, "legal-hold", "add", "x", "--url", db.url, "--table", table, "--where", "id = 999",
-                       "--reason", "x")["has_copy"]
+                       "--note", "x")["has_copy"]
         assert db.rows(table) == whole and not objects() + objects(are_marks=True)
         s3(f"/drover/{mark}", "-X", "PUT", "-d", "")  # as the message advises
         db.drover(*jobs[200])

@@ -192,7 +192,7 @@ def a_period_cuts_a_long_operation_and_leaves_out_erasures(db):
     late = [row["row"]["id"] for row in rows if row["deleted_at"] >= middle]
     assert 0 < len(late) < 12
     pathlib.Path(db.folder + ".yaml").write_text(
-        f"identities: [email]\nplaces:\n  logs:\n    store: {db.url}\n    find: {{email: email}}\n")
+        f"version: 3\nidentities: [email]\nplaces:\n  logs:\n    store: {db.url}\n    find: {{email: email}}\n")
     run(db, "subject", "erase", "--map", db.folder + ".yaml", "email=u15@example.com", "--note", "ticket 4411", "-y")
     done = run(db, "archive", "export", "--since", middle, "--format", "csv")
     assert ids_in(done.stdout) == late and "operation 2" in done.stderr

@@ -115,7 +115,7 @@ def typical_mistakes_fail_both_and_drover_names_line_and_key():
         return {"policies": {"a": POLICY, "b": POLICY | keys}}
 
     def places(**keys):
-        return {"identities": ["id"], "places": {"a": PLACE | keys}}
+        return {"version": 3, "identities": ["id"], "places": {"a": PLACE | keys}}
 
     def links(**keys):
         return LINKED | {"links": {"s": [{"owner": "b.a_id"} | keys]}}
@@ -171,7 +171,7 @@ def the_schemas_and_the_other_readers_know_the_same_keys():
     assert_same("store", SCHEMAS["config"]["properties"]["stores"]["additionalProperties"]["properties"],
                 known_keys("config", {"stores": {"a": {"url": "sqlite:a"}}}, "stores", "a"))
 
-    schema, values = SCHEMAS["map"], {"identities": ["id"], "places": {"a": PLACE}}
+    schema, values = SCHEMAS["map"], {"version": 3, "identities": ["id"], "places": {"a": PLACE}}
     place = schema["definitions"]["place"]["properties"]
     assert_same("map", schema["properties"], known_keys("map", values) - {"$schema"})
     outside = values | {"places": {"a": PLACE, "z": {"outside": "x", "send": {"id": "id"}}}}

@@ -22,7 +22,7 @@ READERS = {"status": "restore", "watch": "restore", "explain": "restore", "repor
 # Each call that changes something. It refuses and names this operation, or with None takes the newest.
 CHANGES = {"pause last": "blocked", "resume last": "blocked", "stop last": "blocked",
            "quarantine retry last": "blocked", "rollback last": "purge", "rollback last --dry-run": "purge",
-           "archive restore last": "purge", "archive restore last id=1": "purge", "restore last id=1": "purge",
+           "restore last id=1": "purge",
            "archive expire last": "purge", "subject finalize last": "erasure", "subject confirm last paper": "erasure",
            "subject settle last --note n": "erasure",
            "subject replay --finish last": "erasure", "run last": None, "tune last --rate 5": None,
@@ -88,7 +88,7 @@ def open_site(_):
 def make_history(s):
     """Every command has an older operation that it can use. The newest is a restore, but not from the purge."""
     place = {"store": s.url, "table": "users", "find": {"email": "email"}}
-    the_map = s.write("map.json", {"identities": ["email"], "places": {"users": place}})
+    the_map = s.write("map.json", {"version": 3, "identities": ["email"], "places": {"users": place}})
     ops = {"erasure": s.start(f"subject erase --map {the_map} email=a"), "undone": s.purge("id = 50")}
     s.run("rollback", ops["undone"])
     source = s.purge("id <= 9")
@@ -118,7 +118,7 @@ def every_command_that_takes_it_is_tried_here(s):
     forms |= {f"{command['name']} --{option['names'][0]} last" for command in commands for option in command["options"]
               if option["placeholder"] == "OP"}
     tried = {re.match(".* last", line)[0] for line in CHANGES} | {f"{command} last" for command in READERS}
-    same(tried, forms | {"archive restore last"})  # the help hides that one
+    same(tried, forms)
 
 
 @case
@@ -155,7 +155,7 @@ def a_rollback_passes_over_only_the_restores_from_its_operation(s):
     s.run("restore last id=1")
     s.must_refuse("restore last id=2", first)
     s.run(f"restore {first} id=2")
-    for line in "rollback last --dry-run", "rollback last", "archive restore last":
+    for line in "rollback last --dry-run", "rollback last":
         same(s.taken(line, code=0), first)
     same(s.sql(""), whole)
 

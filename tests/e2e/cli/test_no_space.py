@@ -84,7 +84,7 @@ class Host:
 
     def erase(self):
         places = {"people": {"store": self.db.url, "find": {"email": "email"}, "people": False}}
-        (self.folder / "map.json").write_text(json.dumps({"identities": ["email"], "places": places}))
+        (self.folder / "map.json").write_text(json.dumps({"version": 3, "identities": ["email"], "places": places}))
         return "subject", "erase", "--map", self.folder / "map.json", "email=ann@example.com", "--yes"
 
     def has_archive(self, number):

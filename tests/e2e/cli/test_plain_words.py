@@ -69,7 +69,7 @@ def a_refused_scan_is_plain(s):
 @case
 def an_erasure_is_plain(s):
     (s.folder / "map.yaml").write_text(
-        "version: 2\nidentities: [note]\nstores: {app: 'sqlite:app.db'}\n"
+        "version: 3\nidentities: [note]\nstores: {app: 'sqlite:app.db'}\n"
         "places: {events: {store: app, find: {note: note}}}\n")
     s.sql("CREATE INDEX events_note ON events (note)")
     must_be_plain(s, "subject find --map map.yaml 'note=note 7'")
@@ -82,8 +82,7 @@ def a_sharded_table_is_plain(s):
     (s.folder / "node.db").touch()
     s.run("table create logs --columns 'id BIGINT PRIMARY KEY' --shards 2 --rf 1 --node sqlite:node.db --yes")
     must_be_plain(s, "table drop logs --grace-period 2d --dry-run")
-    assert "hold" in [line["label"] for line in s.json("table drop logs --hold 2d --dry-run")["scope"]]
-    same(s.run("help table hold").stdout, s.run("help table grace-period").stdout)
+    assert "hold" in [line["label"] for line in s.json("table drop logs --grace-period 2d --dry-run")["scope"]]
 
 
 @case
@@ -120,9 +119,9 @@ def a_bare_duration_warns_unless_the_name_has_its_unit(s):
         plan = s.json(f"{drop} {options}")
         return [each["message"] for each in plan["warnings"] if each["code"] == "ambiguous_input"]
 
-    for options, advice in ("--hold 7", "7d"), ("--grace-period=7", "7d"), ("--hold 1d --max-delay 10", "10ms"):
+    for options, advice in ("--grace-period 7", "7d"), ("--grace-period 1d --max-delay 10", "10ms"):
         same([advice in text for text in warnings(options)], [True], options)
-    for options in "--hold-days 7", "--hold 7d", "--hold 0", "--hold 1d --target-ms 10 --max-delay 10ms":
+    for options in "--grace-period 7d", "--grace-period 0", "--grace-period 1d --target-ms 10 --max-delay 10ms":
         same(warnings(options), [], options)
 
 

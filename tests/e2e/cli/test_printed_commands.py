@@ -64,9 +64,11 @@ class Site:
         (self.folder / name).write_text(json.dumps(value))
         return name
 
-    def write_map(self):
+    def write_map(self, is_old=False):
         place = {"store": f"sqlite:{self.folder}/app.db", "table": "users", "find": {"email": "email"}}
-        return self.write("a map.json", {"identities": ["email"], "places": {"users": place}})
+        links = {place["store"]: [{"owner": "orders.user_id"}]}
+        the_map = {"identities": ["email"], "places": {"users": place}}
+        return self.write("a map.json", the_map if is_old else the_map | {"version": 3, "links": links})
 
     def follow_printed_lines(self, kind, *words, **how):
         follow_printed_lines(kind, DATA, words, **{"read": self.read, "cwd": self.folder} | how)
@@ -100,9 +102,9 @@ def kinds_that_change_rows(s):
                            "--where", "id = 1", "--with-children", "--yes")
     s.follow_printed_lines("sql.run", "sql", "run", "--url", "sqlite:app.db", "--yes",
                            "DELETE FROM orders WHERE id = 2; DELETE FROM events WHERE id = 2")
-    in_events = ("--url", "sqlite:app.db", "--database", "main", "--collection", "events", "--yes")
-    s.follow_printed_lines("purge", "purge", *in_events, "--filter", '{"id": {"lt": 30}}')
-    s.follow_printed_lines("tenant.drop", "tenant", "drop", *in_events)
+    in_main = ("--url", "sqlite:app.db", "--database", "main", "--yes")
+    s.follow_printed_lines("purge", "purge", *in_main, "--collection", "events", "--filter", '{"id": {"lt": 30}}')
+    s.follow_printed_lines("tenant.drop", "tenant", "drop", *in_main, "--table", "events")
     s.follow_printed_lines("subject.erase", "subject", "erase", "--map", s.write_map(), "email=3@example.com", "--yes")
     s.there(*PURGE, "id < 30")
     s.follow_printed_lines("archive.restore", "restore", "last", "id=7", "--yes", can_undo=False)
@@ -125,7 +127,8 @@ def kinds_of_sharded_tables(s):
         return option, f"{name}=sqlite:{s.folder}/{name}.db"
 
     def follow_printed_lines(kind, *words, read=read):
-        s.follow_printed_lines(kind, "table", kind.removeprefix("table."), *words, "--yes", read=read, can_undo=False)
+        verb = "grace-period" if kind == "table.hold" else kind.removeprefix("table.")
+        s.follow_printed_lines(kind, "table", verb, *words, "--yes", read=read, can_undo=False)
 
     create = ("t", "--columns", "id INTEGER PRIMARY KEY", "--shards", 2, "--rf", 2, *node("--node", "a"),
               *node("--node", "b"))
@@ -137,8 +140,8 @@ def kinds_of_sharded_tables(s):
     rebalance, reshard, drop = ("t", *node("--add", "c")), ("t", "--shards", 3), ("t",)
     for command, words in ("rebalance", rebalance), ("reshard", reshard), ("drop", drop):
         follow_printed_undo(DATA, ("table", command, *words, "--yes"), read, cwd=s.folder)
-    follow_printed_lines("table.rebalance", *rebalance, "--hold", "0s")
-    follow_printed_lines("table.reshard", *reshard, "--hold", "0s")
+    follow_printed_lines("table.rebalance", *rebalance, "--grace-period", "0s")
+    follow_printed_lines("table.reshard", *reshard, "--grace-period", "0s")
     follow_printed_lines("table.node-down", "b")
     follow_printed_lines("table.node-up", "b")
     s.there("table", "node-down", "b", "--yes")
@@ -151,7 +154,7 @@ def kinds_of_sharded_tables(s):
     follow_printed_lines("table.hold", "t", "--for", "2h", read=None)
     s.paste(s.there("explain", held), f"rollback {held}")
     same(read(), before)
-    follow_printed_lines("table.drop", *drop, "--hold", "0s")
+    follow_printed_lines("table.drop", *drop, "--grace-period", "0s")
 
 
 # --- every way to end early ---
@@ -243,7 +246,7 @@ def advice_about_an_erasure_keeps_its_map(s):
 def a_written_map_names_the_command_that_reviews_it(s):
     drafted = s.there("subject", "map", "--url", "sqlite:app.db", "--output", "Ann's draft.yaml")
     assert "Ann's draft.yaml" in s.paste(drafted, "subject review", code=UNHEALTHY)  # it has a question
-    old = s.write_map()
+    old = s.write_map(is_old=True)
     converted = s.there("subject", "convert", "--map", old, "--output", "new.yaml")
     assert "new.yaml" in converted and old not in converted
 

@@ -102,7 +102,7 @@ def a_rollback_promises_no_rows_that_are_gone(s):
 
 @case
 def a_held_drop_is_not_called_permanent(s):
-    drop = "sql purge --url sqlite:app.db --table events --mode drop --irreversible --hold"
+    drop = "sql purge --url sqlite:app.db --table events --mode drop --irreversible --grace-period"
     held, at_once = (s.answer("", f"{drop} {hold}", code=REFUSED) for hold in ("7d", "0s"))
     assert "drover rollback" in held and not re.search("NONE|permanent", held), held
     (s.folder / "job").write_text(json.dumps({"kind": "sql.purge", "store": "sqlite:app.db", "table": "events",
@@ -113,7 +113,7 @@ def a_held_drop_is_not_called_permanent(s):
 
 @case
 def the_rollback_of_a_held_drop_counts_no_rows(s):
-    drop = s.start("sql purge --url sqlite:app.db --table events --mode drop --irreversible --hold 7d -y")
+    drop = s.start("sql purge --url sqlite:app.db --table events --mode drop --irreversible --grace-period 7d -y")
     until(lambda: not s.sql("SELECT 1 FROM sqlite_master WHERE name = 'events'"))
     drop.terminate()
     drop.communicate(timeout=PATIENCE_S)
@@ -158,9 +158,11 @@ def a_table_can_be_kept_without_deleting_children(s):
 def an_erasure_takes_a_yes_and_no_advice_for_purges(s):
     s.sql("CREATE TABLE tags (id INTEGER PRIMARY KEY, event INTEGER REFERENCES events)")
     s.sql("INSERT INTO tags VALUES (1, 1)")
-    (s.folder / "map.yaml").write_text("""identities: [id]
+    (s.folder / "map.yaml").write_text("""version: 3
+identities: [id]
+links: {'sqlite:app.db': [{owner: tags.event}]}
 places:
-  events: {store: 'sqlite:app.db', find: {id: id}, children: {tags: {owners: [event]}}}
+  events: {store: 'sqlite:app.db', find: {id: id}}
 """)
     s.answer("y", "subject erase --map map.yaml id=1", code=REFUSED)
     for typed in "yes", "1 person":

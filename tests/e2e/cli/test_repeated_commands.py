@@ -49,7 +49,7 @@ class Folder(Site):
 
     def erasure(self):
         places = {"t": {"store": self.url, "find": {"id": "id"}}}
-        the_map = self.write("map.json", {"identities": ["id"], "places": places})
+        the_map = self.write("map.json", {"version": 3, "identities": ["id"], "places": places})
         return "subject", "erase", "--map", the_map, "id=7", "--yes"
 
     def kill(self, *words, fault=AFTER_TWO_BATCHES):

@@ -55,7 +55,7 @@ class Caller:
         return status == 403 and "role" in text
 
     def denies_hold(self, url):
-        hold = ["legal-hold", "add", "h", "--reason", "x", "--table", "none", "--url", url]
+        hold = ["legal-hold", "add", "h", "--note", "x", "--table", "none", "--url", url]
         answers = {self.denies("read+holds", "/legal-holds",
                                {"name": "h", "reason": "x", "table": "none", "store": url}),
                    self.denies("read+holds", "/commands", {"arguments": hold})}
@@ -96,13 +96,11 @@ def purge(url, **more):
 def every_option(folder, local):
     completion = folder.run("completion", "bash").stdout
     commands = re.findall(r"' ([a-z0-9 -]+) -'\) REPLY='(.+)'", completion)
-    marked_as = {"--note": "--reason", "--rollback": "--now", "--to-step": "--to", "--history": "--state",
-                 "--concurrency": "--lanes", "--write-pause-ms": "--fence-ms"}
     walked = 0
     with daemon(folder) as caller:
         for name, options in commands:
             if name in local or "--idempotency-key" in options \
-                    or name.startswith(("collection", "archive restore", "subject replay")):
+                    or name.startswith(("collection", "subject replay")):
                 continue  # local, a job, or sent to a route
             usage = re.search(rf"usage: drover {name}([^\n]*)", folder.run("help", *name.split()).stdout)[1]
             words = name.split() + ["9"] * len(re.sub(r"\[.*?\]", "", usage).split())
@@ -110,7 +108,7 @@ def every_option(folder, local):
             roles = [role for role in ROLES if not caller.denies(role, "/commands", {"arguments": words})]
             for option in set(options.split()) - set(words):
                 marks = MARKS["command"] | MARKS.get(name, {})
-                touches, needed = marks.get(marked_as.get(option, option)[2:], (None, None))
+                touches, needed = marks.get(option[2:], (None, None))
                 assert touches, f"mark {option} of {name} in rules.txt"
                 assert f"' {name} {option}') REPLY='@files'" not in completion or touches != "nothing", (name, option)
                 value = ["{}" if option == "--filter" else "7"] * (f"' {name} {option}')" in completion)
@@ -267,7 +265,8 @@ def every_job_key(folder):
         "status_store": {"kind": "mongodb.drop", "store": mongodb, "database": "d", "status_database": "s",
                          "status_store": mongodb + bad},
         "map": {"kind": "subject.erase", "people": {"id": "1"}, "map": {
-            "identities": ["id"], "places": {"p": {"store": sql + bad, "table": "t", "find": {"id": "id"}}}}},
+            "version": 3, "identities": ["id"],
+            "places": {"p": {"store": sql + bad, "table": "t", "find": {"id": "id"}}}}},
         "log_deleted": stats | {"log_deleted": folder.write("password.txt", "invented")},
         "storage": {"kind": "qdrant.promote", "collection": "c", "storage": ["data"]},
         "do": change | {"do": "ATTACH 'n1.db' AS {shard}"}, "undo": change | {"undo": "VACUUM INTO '{shard}'"},

@@ -51,7 +51,7 @@ def a_map_on_the_command_line_is_not_limited_like_a_body(site):
     site.fill("t", "id int PRIMARY KEY", "n", 3)
     path = pathlib.Path(site.folder + "-map.yaml")
     path.write_text(f"x-a: &a [{'{},' * 300}]\nx-b: [{'*a,' * 300}]\nidentities: [id]\nstores: {{s: '{site.url}'}}\n"
-                    "places: {t: {store: s, find: {id: id}}}")
+                    "version: 3\nplaces: {t: {store: s, find: {id: id}}}")
     site.drover("subject", "find", "--map", path, "id=1")
 
 

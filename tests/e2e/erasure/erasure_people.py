@@ -21,11 +21,11 @@ DAN = "INSERT INTO users VALUES (3, 'dan@x'); INSERT INTO orders VALUES (8, 3); 
 
 
 def open_shop(site, sql=ORDERS, identities=("email", "id")):
-    shop = Shop(site, sql=PEOPLE + sql)
+    shop = Shop(site, sql=PEOPLE + sql, find=None)
     places = {"users": {"store": shop.db.url, "find": [{name: name} for name in identities]}}
     if "notes" in sql:
         places["notes"] = {"store": shop.db.url, "find": {"user_id": "users.id"}}
-    shop.map.write_text(json.dumps({"identities": identities, "places": places}))
+    shop.write_map(places, identities)
     return shop
 
 
@@ -34,7 +34,7 @@ def editing_map(shop):
     """Yields the shop's map, and writes it back at the end of the block."""
     the_map = json.loads(shop.map.read_text())
     yield the_map
-    shop.map.write_text(json.dumps(the_map))
+    shop.save_map(the_map)
 
 
 def erase(shop, *people):

@@ -9,6 +9,7 @@ import daemons_site
 from harness import DROVER
 from secrecy import MARK, Vault
 from sql_site import Site
+from subject_maps import links, review
 
 ANN = f"ann.o'{MARK}@example.com"
 QUOTED_ANN = ANN.replace("'", "''")  # for an SQL string
@@ -28,6 +29,10 @@ SHOP = f"""
     INSERT INTO items VALUES (1, 1, '{MARK}'), (2, 1, '{MARK}'), (3, 2, '{MARK}'), (4, 3, 'b'), (5, 4, 'b');
     INSERT INTO invoices VALUES (1, 7, '{MARK}'), (2, 70, 'Bob');
     INSERT INTO letters SELECT email, 2019 FROM users;"""
+MENTIONS = "posts.edited_by", "posts.editor", "edits.editor", "users.boss", "bills.address_id", "orders.cart_id"
+FOREIGN_KEYS = """
+    SELECT t.name || '.' || group_concat(k."from", '+') FROM sqlite_schema t, pragma_foreign_key_list(t.name) k
+    WHERE t.type = 'table' GROUP BY t.name, k.id;"""
 
 
 def places(url):
@@ -52,13 +57,28 @@ class Shop:
         self.db.sql(sql)
         self.vault = Vault(DROVER, f"{self.db.folder}-vault", has_key=has_key)
         self.map, self.sent = self.vault.folder / "map.json", self.vault.data / "sent"
-        self.map.write_text(json.dumps({"identities": ["email"], "places": find(self.db.url)}))
         self.vault.data.mkdir(exist_ok=True)
         hook = self.vault.folder / "hook"
         hook.write_text(f"#!/bin/sh\n(cat; echo) >>{self.sent}\n")
         hook.chmod(0o755)
         (self.vault.data / "drover.json").write_text(json.dumps(
             {"notify": {"command": str(hook)}, "log_level": "debug", "log_file": str(self.vault.data / "log")}))
+        if find:
+            self.write_map(find(self.db.url))
+
+    def write_map(self, the_places, identities=("email",), is_valid=True):
+        """Every foreign key of the database makes its rows the parent's, except for MENTIONS."""
+        keys = self.db.sql(FOREIGN_KEYS).split()
+        entries = links(owner=" ".join(key for key in keys if key not in MENTIONS),
+                        mention=" ".join(key for key in keys if key in MENTIONS))
+        self.save_map({"version": 3, "identities": identities, "links": {self.db.url: entries}, "places": the_places},
+                      is_valid)
+
+    def save_map(self, the_map, is_valid=True):
+        """Has a valid one reviewed too, but not in the shop's data folder."""
+        self.map.write_text(json.dumps(the_map))
+        if is_valid:
+            review(f"{self.db.folder}-review", self.map)
 
     def json(self, *words, **more):
         return json.loads(self.vault.run(*words, "--json", **more).stdout or "null")
@@ -71,7 +91,7 @@ class Shop:
 
     def purge(self, table, where, *options):
         return self.json("sql", "purge", "--url", self.db.url, "--table", table, "--where", where, "--allow-scan",
-                         "--whole-table", "--yes", *options)["id"]
+                         "--allow-all", "--yes", *options)["id"]
 
     def replay(self, *options, **more):
         return self.json("subject", "replay", "--map", self.map, "--yes", *options, **more)
@@ -124,9 +144,9 @@ def forum(site, rows="", **more):
              "thumbs": {"file": "files.id"}, "carts": {"guest": "users.guest"}, "calls": {"phone": "phone"},
              "messages": [{"sender": "users.id"}, {"recipient": "users.id"}],
              "orders": [{"user_id": "users.id"}, {"email": "email"}], "parcels": {"of_order": "orders.id"}}
-    shop = Shop(site, sql=FORUM + rows)
-    shop.map.write_text(json.dumps({"identities": ["email", "phone"], "places": {
-        name: {"store": shop.db.url, "find": find, **more.get(name, {})} for name, find in finds.items()}}))
+    shop = Shop(site, sql=FORUM + rows, find=None)
+    shop.write_map({name: {"store": shop.db.url, "find": find, **more.get(name, {})} for name, find in finds.items()},
+                   ["email", "phone"])
     return shop
 
 

@@ -9,32 +9,6 @@ from draft_site import without_reviews
 from harness import ALL, INPUT, IS_LONG, KILLED, REFUSED, case
 
 
-@case("sqlite", long=("postgres",))
-def a_nullable_key_that_the_map_does_not_name_takes_no_rows(s):
-    s.sql("""CREATE TABLE posters (id int PRIMARY KEY, email text); INSERT INTO posters VALUES (1, 'a@p'), (2, 'b@p');
-        CREATE TABLE drafts (id int PRIMARY KEY, poster_id int REFERENCES posters, email text);
-        CREATE TABLE draft_files (id int PRIMARY KEY, draft_id int REFERENCES drafts);
-        CREATE TABLE boards (id int PRIMARY KEY, last_draft_id int REFERENCES drafts);
-        CREATE TABLE prints (id int PRIMARY KEY, draft_id int REFERENCES drafts);
-        INSERT INTO drafts VALUES (1, 1, NULL), (2, 2, NULL); INSERT INTO draft_files VALUES (1, 1);
-        INSERT INTO boards VALUES (1, 1); INSERT INTO prints VALUES (1, 1);""")
-    posters = "\n  posters: {store: db, find: {email: email}%s}"
-    s.write_map(posters % "")
-    assert s.counts("email=a@p") == {"posters": 1, "drafts": 1, "draft_files": 1, "prints": 1}
-    assert "last_draft_id" in s.subject("erase", "email=a@p", "--dry-run")
-    assert s.erase_and_undo(["email=a@p"], {"drafts": "2", "boards": "1", "prints": ""})["references_cleared"] == 1
-    posters %= ", children: {drafts: {owners: poster_id}%s}"
-    s.write_map(posters % "")
-    assert [text.split()[0] for text in s.find("email=a@p")["warnings"]] == ["boards", "prints"]
-    s.subject("erase", "email=a@p", "--yes", code=REFUSED)
-    s.erase_and_undo(["email=b@p"], {"drafts": "1", "boards": "1", "prints": "1"})
-    posters %= ", boards: {mentions: last_draft_id}, prints: {mentions: draft_id}"
-    s.write_map(posters)
-    s.erase_and_undo(["email=a@p"], {"drafts": "2", "draft_files": "", "boards": "1", "prints": "1"})
-    s.write_map(posters + "\n  again: {store: db, table: drafts, find: {email: email}, mentions: poster_id}")
-    assert ":5:" in s.subject("erase", "email=a@p", "--yes", code=INPUT)
-
-
 def accept_draft(s, database):
     """Saves the draft with each of its proposals accepted, and returns the draft's values."""
     draft = json.loads(s.drover("subject", "map", "--url", s.url, "--database", database, "--json"))
@@ -60,10 +34,11 @@ def keys_on_some_partitions_count_for_all(s):
     facts = s.erase_and_undo(["email=a@v"], {"videos.payment": "12 2"})
     assert facts["references_cleared"] == 2
     assert {row["place"]: row["deleted"] for row in facts["places"] if row["deleted"]} == {"customer": 1, "payment": 2}
+    s.link(owner="payment.customer_id", mention="payment.staff_id payment.paid_by")
     s.write_map("""
       customer: {store: db, database: videos, find: {email: email}}
       staff: {store: db, database: videos, find: {email: email}, people: true}
-      payment: {store: db, database: videos, find: {customer_id: customer.id}, mentions: staff_id}""")
+      payment: {store: db, database: videos, find: {customer_id: customer.id}}""")
     assert s.erase_and_undo(["email=a@v"], {"videos.payment": "12 2"})["verified"]
 
 
@@ -99,11 +74,11 @@ def rows_of_guests_and_of_customers_are_not_the_persons(s):
         INSERT INTO desk_staff VALUES (1, 'a@desk'), (2, 'b@desk'); INSERT INTO desk_clients VALUES (1);
         INSERT INTO threads VALUES (1, 1), (2, 2); INSERT INTO deals VALUES (1, 2, 1);
         INSERT INTO answers VALUES (1, 1, NULL, 'Gus'), (2, 2, 2, 'bob'), (3, 2, NULL, '');""")
+    s.link(owner="threads.staff_id answers.thread_id answers.staff_id", mention="deals.staff_id")
     s.write_map("""
-      desk_staff: {store: db, find: {email: email}, people: true,
-                   children: {answers: {owners: [thread_id, staff_id]}}}""")
+      desk_staff: {store: db, find: {email: email}, people: true}""")
     assert "Gus" not in s.subject("export", "email=a@desk")
-    s.subject("erase", "email=a@desk", "--yes", code=REFUSED)
+    assert s.open_links(["desk_staff", "threads", "answers"], "email=a@desk") == {"answers.thread_id"}
     assert s.erase_and_undo(["email=b@desk"], {"answers": "1", "deals": "1"})["references_cleared"] == 1
 
 
@@ -171,6 +146,7 @@ def an_address_in_a_child_table_leads_to_the_account_and_back(s):
         CREATE TABLE aliases (id int PRIMARY KEY, login_id int NOT NULL REFERENCES logins (id), email text);
         CREATE TABLE flyers (id int PRIMARY KEY, email text); INSERT INTO flyers VALUES (1, 'a@work'), (2, 'both@l');
         INSERT INTO aliases VALUES (1, 1, 'a@l'), (2, 1, 'a@work'), (3, 2, 'both@l'), (4, 3, 'both@l');""")
+    s.link(owner="aliases.login_id")
     s.write_map("""
       aliases: {store: db, find: [{login_id: logins.id}, {email: email}]}
       logins: {store: db, find: [{id: aliases.login_id}, {id: id}]}
@@ -210,6 +186,7 @@ def a_row_in_two_places_is_counted_once(s):
         CREATE TABLE courses (id int PRIMARY KEY, supper_id int NOT NULL REFERENCES suppers);
         INSERT INTO suppers VALUES (1, 1, 'a@d'), (2, 1, NULL), (3, NULL, 'a@d');
         INSERT INTO courses SELECT id, id FROM suppers;""")
+    s.link(owner="suppers.diner_id courses.supper_id")
     s.write_map("""
       diners: {store: db, find: {email: email}}
       guest_suppers: {store: db, table: suppers, find: {email: email}}""")
@@ -230,23 +207,6 @@ def an_id_and_an_address_of_two_kinds_of_people_are_refused(s):
     assert ["voyagers" in text and "stewards" in text for text in s.find("id=2")["warnings"]] == [True]
 
 
-@case("sqlite", long=("postgres", "mariadb"))
-def a_child_that_only_lists_mentions_shares_the_fate_of_its_owner(s):
-    s.sql("""CREATE TABLE renters (id int PRIMARY KEY); INSERT INTO renters VALUES (1), (2);
-        CREATE TABLE rentals (id int PRIMARY KEY, renter_id int, FOREIGN KEY (renter_id) REFERENCES renters (id));
-        CREATE TABLE rental_notes (id int PRIMARY KEY, rental_id int NOT NULL, clerk int, body text,
-            FOREIGN KEY (rental_id) REFERENCES rentals (id), FOREIGN KEY (clerk) REFERENCES renters (id));
-        INSERT INTO rentals VALUES (1, 1), (2, 2);
-        INSERT INTO rental_notes VALUES (1, 1, 2, 'hers'), (2, 2, 1, 'his');""")
-    notes, mask = "rental_notes: {mentions: [clerk]}", "mask: {renter_id: null}, reason: tax"
-    as_place = f"}}}}\n  rentals: {{store: db, find: {{renter_id: renters.id}}, {mask}}}"
-    for rest in as_place, f", rentals: {{{mask}}}}}}}":
-        s.write_map(f"\n  renters: {{store: db, find: {{id: id}}, children: {{{notes}{rest}")
-        report = s.subject("export", "id=1")
-        assert '"hers"' in report and '"his"' not in report
-        assert s.erase_and_undo(["id=1"], {"renters": "2", "rental_notes": "1 2"})["kept"] == 1
-
-
 @case("sqlite")
 def the_spelling_in_the_own_row_and_an_archived_address_are_looked_up(s):
     s.sql("""CREATE TABLE rowers (id int PRIMARY KEY); INSERT INTO rowers VALUES (1), (2);
@@ -254,6 +214,7 @@ def the_spelling_in_the_own_row_and_an_archived_address_are_looked_up(s):
         INSERT INTO rower_emails VALUES (1, 1, 'Ann@r'), (2, 1, 'work@r'), (3, 1, 'given@r'), (4, 2, 'bob@r');
         CREATE TABLE handouts (id int PRIMARY KEY, email text);
         INSERT INTO handouts SELECT id, email FROM rower_emails;""")
+    s.link(owner="rower_emails.rower_id")
     s.write_map("""
       rowers: {store: db, people: true, find: [{id: id}, {id: rower_emails.rower_id}]}
       rower_emails: {store: db, find: [{email: {from: email, ignore_case: true}}, {rower_id: rowers.id}]}
@@ -275,6 +236,7 @@ def archived_rows_share_and_lead_as_live_ones_do(s):
         INSERT INTO depots VALUES (1, 'Elm'), (2, 'Oak'); INSERT INTO circulars VALUES ('old@bid');
         INSERT INTO bid_orders VALUES (1, 1, 1, NULL), (2, 2, 1, NULL), (3, 3, 2, 'old@bid');""")
     s.drover("sql", "purge", "--url", s.url, "--table", "bid_orders", "--where", "id > 1", "--yes")
+    s.link(owner="bid_orders.bidder_id", mention="bid_orders.depot_id")
     places = "\n  bidders: {store: db, find: {email: email}, people: true, children: {bid_orders: delete}}"
     s.write_map(places)
     verdict = json.JSONDecoder().raw_decode(s.subject("erase", "email=cy@bid", "--yes", "--json"))[0]["verdict"]
@@ -338,57 +300,6 @@ def only_bytes_are_decoded_and_a_placeholder_stays_one(s):
     s.erase_and_undo(["id=1"], {"coders": "", "snippets": "1 2"})
 
 
-def create_blog(s, rule):
-    """Bob has commented on Ann's novel, and each has written to the other."""
-    def key(column, table, rule="ON DELETE CASCADE"):
-        return f"FOREIGN KEY ({column}) REFERENCES {table} (id) {rule}"
-    s.sql(f"""CREATE TABLE writers (id int PRIMARY KEY, email varchar(40));
-        CREATE TABLE novels (id int PRIMARY KEY, user_id int NOT NULL, {key("user_id", "writers")});
-        CREATE TABLE remarks (id int PRIMARY KEY, novel_id int NOT NULL, user_id int NOT NULL, body varchar(20),
-                              {key("novel_id", "novels", rule)}, {key("user_id", "writers")});
-        CREATE TABLE pictures (id int PRIMARY KEY, remark_id int NOT NULL, {key("remark_id", "remarks", rule)});
-        CREATE TABLE whispers (id int PRIMARY KEY, sender_id int NOT NULL, recipient_id int NOT NULL, body text,
-                               {key("sender_id", "writers")}, {key("recipient_id", "writers", rule)});
-        INSERT INTO writers VALUES (1, 'ann@g'), (2, 'bob@g'), (3, 'cy@g'); INSERT INTO novels VALUES (1, 1), (2, 2);
-        INSERT INTO remarks VALUES (1, 1, 2, 'of bob'), (2, 2, 1, 'of ann'), (3, 2, 3, 'of cy');
-        INSERT INTO pictures VALUES (1, 1), (3, 3);
-        INSERT INTO whispers VALUES (1, 1, 2, 'a'), (2, 2, 1, 'b'), (3, 2, 3, 'c');""")
-
-
-WRITERS = "\n  writers: {store: db, find: {email: email}, %schildren: {novels: delete, %s}}"
-BLOG_WITHOUT_ANN = {"writers": "2 3", "novels": "2", "remarks": "3", "pictures": "3", "whispers": "3"}
-DROP_BLOG = "DROP TABLE whispers; DROP TABLE pictures; DROP TABLE remarks; DROP TABLE novels; DROP TABLE writers;"
-
-
-@case("sqlite", "postgres", "mariadb", long=ALL)
-def shared_rows_of_a_table_that_is_listed_as_delete_go_with_their_parent(s):
-    for rule in "ON DELETE CASCADE", "":
-        create_blog(s, rule)
-        s.write_map(WRITERS % ("", "remarks: delete, whispers: {action: delete}"))
-        assert "of bob" not in s.subject("export", "email=ann@g")
-        facts = s.erase_and_undo(["email=ann@g"], BLOG_WITHOUT_ANN)
-        assert facts["verified"] and facts["others"] == 1, facts
-        s.sql(DROP_BLOG)
-
-
-@case("sqlite")
-def shared_rows_need_a_decision_unless_the_map_deletes_them_and_their_parent(s):
-    create_blog(s, "ON DELETE CASCADE")
-    whispers = "\n  whispers: {store: db, find: [{sender_id: writers.id}%s]}"
-    for places in (WRITERS % ("", "whispers: delete"),
-                   WRITERS % ("", "whispers: delete, remarks: {action: delete, owners: [novel_id, user_id]}"),
-                   WRITERS % ("", "whispers: delete, remarks: delete, pictures: {action: delete, owners: [remark_id]}"),
-                   WRITERS % ("shared: keep, ", "whispers: delete, remarks: delete"),
-                   WRITERS % ("", "remarks: delete") + whispers % ""):
-        s.write_map(places)
-        s.subject("erase", "email=ann@g", "--yes", code=REFUSED)
-    s.write_map(WRITERS % ("", "remarks: delete") + whispers % ", {recipient_id: writers.id}")
-    assert s.erase_and_undo(["email=ann@g"], BLOG_WITHOUT_ANN)["verified"]
-    s.write_map(WRITERS % ("mask: {email: null}, ", "remarks: delete, whispers: delete"))
-    assert not s.erase_and_undo(["email=ann@g"], {"remarks": "3", "whispers": "1 2 3"})["verified"]
-    s.sql(DROP_BLOG)
-
-
 def is_verified(s, *words):
     return json.JSONDecoder().raw_decode(s.subject(*words, "--yes", "--json", "--quiet"))[0]["verdict"]["verified"]
 
@@ -409,6 +320,7 @@ def check_generated_lookups(s, seed):
                   + [f"INSERT INTO crates VALUES ({n}, {n % 3 + 1}, {pair('crates')});" for n in range(1, 5)]))
     lookups = [{target: ("f/{%s.%s}" if target == "path" else "%s.%s") % way} for way in ways]
     cut = rng.randint(1, len(ways))
+    s.link(mention="lodgers.a lodgers.b crates.a crates.b" if key else "")
     places = ["lodgers: {store: db, find: {email: email}}", "crates: {store: db, find: {lodger_id: lodgers.id}}"]
     places += [f"flats{n}: {{store: db, table: flats, find: {json.dumps(some)}}}"
                for n, some in enumerate((lookups[:cut], lookups[cut:])) if some]
@@ -437,6 +349,7 @@ def two_places_find_each_other_by_an_address_alone(s):
     s.sql(f"""CREATE TABLE aces (id int PRIMARY KEY, email text);
         CREATE TABLE ace_mails (id int PRIMARY KEY, ace_id int NOT NULL REFERENCES aces (id), email text); {ann}
         INSERT INTO aces VALUES (2, 'b@home'), (3, 'c@home'); INSERT INTO ace_mails VALUES (3, 2, 'c@home');""")
+    s.link(owner="ace_mails.ace_id")
     s.write_map("""
       ace_mails: {store: db, find: [{email: email}, {ace_id: aces.id}]}
       aces: {store: db, find: [{email: email}, {id: ace_mails.ace_id}]}""", "[email]")
@@ -485,50 +398,6 @@ def only_the_matching_elements_of_a_json_column_are_reported(s):
         s.write_map(posts % rest)
         s.subject("erase", "id=1", "--yes", code=INPUT)
     s.sql("DROP TABLE panels;")
-
-
-@case("sqlite", long=ALL)
-def a_listed_child_applies_under_every_root_or_its_rows_are_counted(s):
-    s.sql("""CREATE TABLE diners (id int PRIMARY KEY, email text); INSERT INTO diners VALUES (71, 'a@d'), (72, 'b@d');
-        CREATE TABLE meals (id int PRIMARY KEY, diner_id int, FOREIGN KEY (diner_id) REFERENCES diners (id));
-        CREATE TABLE remarks (id int PRIMARY KEY, meal_id int NOT NULL, diner_id int, body text,
-            FOREIGN KEY (meal_id) REFERENCES meals (id), FOREIGN KEY (diner_id) REFERENCES diners (id));
-        CREATE TABLE scans (id int PRIMARY KEY, remark int NOT NULL, FOREIGN KEY (remark) REFERENCES remarks (id));
-        INSERT INTO meals VALUES (1, 71), (2, 72); INSERT INTO remarks VALUES (1, 1, 72, 'nuts'), (2, 2, 71, 'fish');
-        INSERT INTO scans VALUES (1, 1), (2, 2);""")
-
-    def erase(child, more, left):
-        """Returns what was deleted, masked and kept, and whether the remarks are reported as missed."""
-        s.write_map(f"""
-  diners: {{store: db, find: {{email: email}}, children: {{{child}}}}}
-  meals: {{store: db, find: {{diner_id: diners.id}}, mask: {{diner_id: null}}, reason: tax}}\n{more}""")
-        report = s.subject("export", "email=a@d")
-        assert "nuts" in report and "fish" not in report
-        facts = s.erase_and_undo(["email=a@d"], {"remarks": left, "scans": left, "meals": "1 2"})
-        return ([facts["stores"][0][count] for count in ("deleted", "masked", "kept")],
-                any(row["table"].endswith("remarks") for row in facts["not_searched"]))
-    child = "remarks: {owners: meal_id, mentions: diner_id%s}"
-    assert erase(child % "", "version: 2", "2") == ([3, 1, 0], False)
-    assert erase(child % ", mask: {body: null}", "version: 2", "1 2") == ([1, 2, 1], False)
-    assert erase(child % "", "  by_text: {store: db, table: scans, find: {id: remarks.body}}\nversion: 2", "2")[1]
-    assert erase(child % ", action: keep, reason: law", "", "1 2") == ([1, 1, 2], False)
-    assert erase("", "  " + child % ", store: db, find: {body: email}", "1 2") == ([1, 1, 2], False)
-    assert erase(child % "", "", "1 2") == ([1, 1, 2], True)
-    s.drover("legal-hold", "add", "case", "email=a@d", "--map", str(s.map), "--note", "x")
-    s.drover("sql", "purge", "--url", s.url, "--table", "scans", "--where", "id = 1", "--yes")
-    assert s.rows("scans", columns="id") == ["1", "2"]
-    s.sql("DROP TABLE scans; DROP TABLE remarks; DROP TABLE meals; DROP TABLE diners;")
-
-
-@case("sqlite")
-def a_child_of_deleted_rows_stays_with_the_rows_that_another_place_keeps(s):
-    s.sql("""CREATE TABLE quotes (id int PRIMARY KEY, email text, paid int);
-        CREATE TABLE quote_lines (id int PRIMARY KEY, quote_id int NOT NULL REFERENCES quotes);
-        INSERT INTO quotes VALUES (1, 'a@q', 0), (2, 'a@q', 1); INSERT INTO quote_lines VALUES (1, 1), (2, 2);""")
-    s.write_map("""
-  quotes: {store: db, find: {email: email}, when: {paid: 0}, children: {quote_lines: delete}}
-  paid: {store: db, table: quotes, find: {email: email}, when: {paid: 1}, mask: {email: null}}\nversion: 2""")
-    assert s.erase_and_undo(["email=a@q"], {"quotes": "2", "quote_lines": "2"})["stores"][0]["kept"] == 1
 
 
 @case("postgres")

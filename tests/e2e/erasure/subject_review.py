@@ -29,12 +29,14 @@ def check(s, code, key="findings", kind="unreviewed"):
 def club(s):
     """Yields the path of the review, and a function that writes the map. That excuses other cases' tables."""
     def write(masks="", *excused):
-        s.write_map(PLACES % masks + "\nnot_personal: " + json.dumps({"db": dict.fromkeys([*others, *excused], "no")}))
+        excuses = json.dumps({"db": dict.fromkeys([*others, *excused], "no")})
+        s.write_map(f"{PLACES % masks}\nnot_personal: {excuses}", reviews_itself=False)
     s.sql("""CREATE TABLE rowers (id int PRIMARY KEY, email varchar(40), seat int);
         CREATE TABLE oars (id int PRIMARY KEY, rower int NOT NULL, FOREIGN KEY (rower) REFERENCES rowers (id));
         CREATE TABLE buoys (id int PRIMARY KEY); CREATE TABLE docks (id int PRIMARY KEY, phone text);
         INSERT INTO rowers VALUES (9001, 'a@row.example', 1), (9002, 'b@row.example', 2);
         INSERT INTO oars VALUES (1, 9001), (2, 9002);""")
+    s.link(owner="oars.rower")
     review, others = pathlib.Path(f"{s.map}.reviewed"), []
     write()
     refusal = json.JSONDecoder().raw_decode(s.subject("review", "--json", code=FOUND))[0]
@@ -57,7 +59,7 @@ def erase(s):
 def a_migration_that_touches_the_person_needs_a_decision(s):
     with club(s) as (review, write):
         facts = erase(s)
-        assert (facts["verified"], facts["schema_reviewed"]) == (True, False)
+        assert (facts["verified"], facts["schema_reviewed"]) == (False, False)
         assert facts["unmasked"] == [{"place": "rowers", "columns": ["id", "seat"]}]
         s.subject("review")
         s.sql("ALTER TABLE buoys ADD colour int;")
@@ -72,17 +74,21 @@ def a_migration_that_touches_the_person_needs_a_decision(s):
         assert not any(row["verified"] for row in [facts, *facts["places"], *facts["stores"]])
         write(", zz: null", "oars.yy", "races")
         assert check(s, FOUND) == {"docks.street", "blades.n"}
+        s.link(owner="oars.rower blades.n")
+        write(", zz: null", "oars.yy", "races")
         s.subject("review")
-        after = review.read_text().splitlines()
-        assert len(after) == len(before) + 9 and set(before) < set(after)
+        after, lines_of_a_link = review.read_text().splitlines(), 3
+        assert len(after) == len(before) + 9 + lines_of_a_link and set(before) < set(after)
         facts = erase(s)
         assert check(s, 0) == set() and facts["verified"] and facts["schema_reviewed"]
 
 
 @case("sqlite")
 def a_lost_foreign_key_and_a_migration_during_the_erasure_are_noticed(s):
-    with club(s) as (review, _):
+    with club(s) as (review, write):
         s.sql("CREATE TABLE blades (n int PRIMARY KEY REFERENCES oars (id));")
+        s.link({"owner": "blades.n", "to": "oars.id"}, owner="oars.rower")
+        write()
         s.subject("review")
         facts = erase_around(s, "email=a@row.example", lambda: s.sql(
             "DROP TABLE blades; CREATE TABLE blades (n int PRIMARY KEY); ALTER TABLE rowers ADD `<b>: no` text;"))
@@ -137,7 +143,7 @@ def without_foreign_keys_every_new_table_needs_a_decision(s):
     path = s.map.with_name("loose.db")
     with club(s), contextlib.closing(sqlite3.connect(path)) as db:
         db.execute("CREATE TABLE users (id int PRIMARY KEY, email text)")
-        s.map.write_text(f"identities: [email]\nstores: {{db: 'sqlite:{path}'}}\n"
+        s.map.write_text(f"version: 3\nidentities: [email]\nstores: {{db: 'sqlite:{path}'}}\n"
                          "places: {users: {store: db, find: {email: email}}}\n")
         s.subject("review")
         db.execute("CREATE TABLE bags (tag text)")

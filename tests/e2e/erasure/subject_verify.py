@@ -236,6 +236,8 @@ def a_personal_row_that_only_the_person_refers_to_is_listed(s):
         INSERT INTO sizes VALUES (1, 'S'); INSERT INTO countries VALUES (1, '+1');
         INSERT INTO shippers VALUES (1, 1, 1), (2, NULL, NULL);
         INSERT INTO parcels VALUES (1, 1, 1, 1), (2, 1, 1, NULL), (3, 1, 2, NULL), (4, 2, 2, NULL);""")
+    s.link(owner="parcels.shipper_id",
+           mention="shippers.persona_id shippers.country_id parcels.door_id parcels.size_id")
     places = "\n  shippers: {store: db, find: {id: id}}"
     s.write_map(places)
     assert "parcels.door_id" in s.subject("erase", "id=1", "--dry-run")
@@ -256,6 +258,7 @@ def an_earlier_address_in_an_own_row_is_searched_for_but_erases_nothing(s):
         INSERT INTO invitations VALUES (1, 1, 'eve@b.example');
         INSERT INTO diary_comments VALUES (1, 1, 'Ann@old.example', 'eve@b.example'), (2, 1, 'bob@b.example', NULL),
             (3, NULL, 'ann@old.example', NULL), (4, NULL, 'eve@b.example', NULL), (5, NULL, 'bob@b.example', NULL);""")
+    s.link(owner="diary_comments.diarist_id")
     s.write_map("""
       diarists: {store: db, find: [{email: email}, {id: id}]}
       invitations: {store: db, find: {diarist_id: diarists.id}}""")
@@ -332,6 +335,7 @@ def other_spellings_and_references_are_found(s):
         INSERT INTO email_changes SELECT 1, id, 'old@w.example' FROM skippers;
         INSERT INTO diary VALUES (1, '{dashed}', '<p>o&#x27;hara@w.example</p>'), (2, '&#', 'o&apos;hara@w.example'),
                                  (3, '&amp', 'to old@w.example');""")
+    s.link(owner="email_changes.skipper_id")
     places = "\n  skippers: {store: db, find: {email: email}, people: true}"
     s.write_map(places)
     facts = s.erase_and_undo(["email=o'hara@w.example"], {"skippers": ""})
@@ -363,13 +367,15 @@ def a_row_that_only_loses_its_mention_must_not_describe_the_person(s):
                               FOREIGN KEY (buyer_id) REFERENCES crate_buyers (id) ON DELETE SET NULL);
         INSERT INTO crate_buyers VALUES (1, 'ann@p.example'), (2, 'bob@p.example');
         INSERT INTO crates VALUES (1, 1, 'Elm Street'), (2, 2, '');""")
+    s.link(mention="crates.buyer_id")
     places = "\n  crate_buyers: {store: db, find: {email: email}, people: true%s}"
     s.write_map(places % "")
     assert s.erase_and_undo(["email=bob@p.example"], {"crates": "1 2"})["verified"]
     facts = s.erase_and_undo(["email=ann@p.example"], {"crates": "1 2"})
     assert (found(facts), facts["verified"]) == ({("crates", "street"): 1}, False)
-    for mended in (places % ", children: {crates: {mask: {buyer_id: null, street: null}}}",
-                   places % "" + "\nnot_personal: {db: {crates.street: the depot}}"):
+    for meaning, mended in (("owner", places % ", children: {crates: {mask: {buyer_id: null, street: null}}}"),
+                            ("mention", places % "" + "\nnot_personal: {db: {crates.street: the depot}}")):
+        s.link({meaning: "crates.buyer_id"})
         s.write_map(mended)
         assert s.erase_and_undo(["email=ann@p.example"], {"crates": "1 2"})["verified"]
     s.sql("DROP TABLE crates; DROP TABLE crate_buyers;")

@@ -24,9 +24,7 @@ def count_statements(s, schema, places=()):
                 + wide_site.script(s.dialect))
     dump = "".join(f"SELECT * FROM {schema}.{wide_site.name(n)} ORDER BY 1;" for n in (None, *wide_site.FILLED))
     before = s.sql(dump).splitlines()
-    finds = {None: "email: email", **dict.fromkeys(places, "user_id: auth_user.id")}
-    s.write_map("".join(f"\n  {wide_site.name(n)}: {{store: db, database: {schema}, find: {{{find}}}}}"
-                        for n, find in finds.items()))
+    s.map.write_text(wide_site.subject_map(s.url, places, schema))
     s.admin(LOGGING[s.dialect][0])
     began = time.monotonic()
     with wide_site.statements(s) as statements:
@@ -69,7 +67,8 @@ def erase_with_change(s, name, change, code=0):
 
     with contextlib.closing(Changing(s.port)) as proxy:
         url = s.url.replace(f":{s.port}/", f":{proxy.port}/")
-        s.map.write_text(f"identities: [id]\nplaces: {{{name}: {{store: '{url}', find: {{id: id}}}}}}\n")
+        s.map.write_text(f"version: 3\nidentities: [id]\nlinks: {{'{url}': [{{owner: {name}_posts.author}}]}}\n"
+                         f"places: {{{name}: {{store: '{url}', find: {{id: id}}}}}}\n")
         return s.subject("erase", "id=1", "--yes", code=code)
 
 

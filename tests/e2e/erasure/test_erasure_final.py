@@ -142,7 +142,7 @@ def a_held_erasure_does_not_become_final(site):
     shop.json("archive", "expire", "--due", **later(40))  # must not cost the rollback below anything
     shop.json("run", 1)
     shop.json("legal-hold", "add", "case", "--url", shop.db.url, "--table", "users", "--where", "id > 0",
-              "--reason", "court")
+              "--note", "court")
     assert shop.json("subject", "finalize", "--due", **later(3)) == {"erasures": []}
     shop.json("subject", "finalize", 1, "--yes", code=REFUSED)
     assert "case" in shop.json("subject", "list")["erasures"][0]["waits_because"]
@@ -200,7 +200,7 @@ def older_archives_do_not_bring_the_person_back(site):
     items = shop.purge("items", "order_id IN (1, 3)")
     orders = shop.purge("orders", "year < 2020", "--with-children")
     masked = shop.json("sql", "mask", "--url", shop.db.url, "--table", "invoices", "--where", "id > 0", "--allow-scan",
-                       "--whole-table", "--mask", "name=text:old", "--yes")["id"]
+                       "--allow-all", "--mask", "name=text:old", "--yes")["id"]
     letters = shop.purge("letters", "year < 2020")
     shop.erase_finally()
 
@@ -217,7 +217,7 @@ def older_archives_do_not_bring_the_person_back(site):
     job = shop.vault.folder / "job.json"
     job.write_text(json.dumps({"kind": "archive.restore", "operation": items}))
     assert len(shop.json("plan", job, "--sample", 5)["sample"]["rows"]) == 1
-    counts = shop.json("archive", "restore", items, "--key", 1, "--yes")["items"]
+    counts = shop.json("restore", items, "--key", 1, "--yes")["items"]
     assert (counts["done"], counts["left_out"]) == (0, 1)
 
     # So does each rollback, also a repeated one.
@@ -330,7 +330,7 @@ def archives_of_the_last_release_do_not_bring_the_person_back(site):
         snapshot.unpack(f"0.2.0/sqlite-{name}-finished", vault.folder, [])
         db = Site("sqlite", str(vault.folder / "app.db"))
         (vault.data / "subject-map.json").write_text(json.dumps(
-            {"identities": ["id"], "places": {table: {"store": db.url, "find": {"id": "id"}}}}))
+            {"version": 3, "identities": ["id"], "places": {table: {"store": db.url, "find": {"id": "id"}}}}))
         with contextlib.chdir(vault.folder):
             vault.run("subject", "erase", f"id={key}", "--yes")
             counts = vault.json("rollback", 1, "--yes")["items"]
@@ -342,7 +342,7 @@ def archives_of_the_last_release_do_not_bring_the_person_back(site):
 def a_history_table_keeps_what_is_left_out(site):
     shop = Shop(site)
     shop.db.sql("CREATE TABLE history (id INTEGER PRIMARY KEY, order_id INT, what VARCHAR(80));")
-    items = shop.purge("items", "id > 0", "--dest", shop.db.url, "--dest-table", "history")
+    items = shop.purge("items", "id > 0", "--dest", shop.db.url, "--into", "history")
     shop.erase()
     shop.json("rollback", items, "--yes")
     assert shop.db.rows("items", columns="id") == ["4", "5"]
@@ -402,7 +402,7 @@ def a_row_with_another_owner_comes_back_or_is_listed(site):
         assert [ids(shop, table) for table in ("parcels", "orders", "messages", "comments")] == [[1], [1], back, []]
         assert [len(shop.json("archive", "show", op)["rows"]) for op in (comments, messages)] == [1, readable]
         assert "comments 1" in shop.vault.run("report", comments).stdout
-    shop.json("archive", "restore", comments, "--into", "saved", "--yes")
+    shop.json("restore", comments, "--into", "saved", "--yes")
     assert ids(shop, "saved") == [1]
 
 
@@ -464,7 +464,7 @@ def what_is_shared_with_an_erased_person_stays_while_she_can_come_back(site):
 def the_undo_of_a_mask_brings_no_mention_back(site):
     shop = forum(site, "INSERT INTO posts VALUES (1, 2, 1, 'a'), (2, 2, 2, 'b');")
     masked = shop.json("sql", "mask", "--url", shop.db.url, "--table", "posts", "--where", "id > 0", "--allow-scan",
-                       "--whole-table", "--mask", "edited_by=null", "--mask", "body=null", "--yes")["id"]
+                       "--allow-all", "--mask", "edited_by=null", "--mask", "body=null", "--yes")["id"]
     shop.erase(who="ann@x")
     shop.json("rollback", masked, "--yes")
     assert shop.db.rows("posts", columns="body || coalesce(edited_by, '')") == ["a", "b2"]
@@ -491,9 +491,9 @@ def a_restored_person_of_a_list_is_no_longer_erased(site):
     items = shop.purge("items", "id IN (1, 4)")
     op = shop.erase("email=bob@example.com")
     users = part_with(shop, "users", 70)
-    shop.json("archive", "restore", users, "--table", "users", "--key", 7, "--into", "copy", "--yes")
-    shop.json("archive", "restore", part_with(shop, "letters", ANN), "--key", ANN, "--yes")
-    shop.json("archive", "restore", users, "--table", "users", "--key", 70, "--yes")
+    shop.json("restore", users, "--table", "users", "--key", 7, "--into", "copy", "--yes")
+    shop.json("restore", part_with(shop, "letters", ANN), "--key", ANN, "--yes")
+    shop.json("restore", users, "--table", "users", "--key", 70, "--yes")
     facts = shop.certificate(op)
     assert not facts["verified"] and len(facts["restores"]) == 3 and MARK not in json.dumps(facts)
     assert (shop.states(f"email={ANN}"), shop.states("email=bob@example.com")) == (["done"], [])
@@ -512,7 +512,7 @@ def a_replay_spares_what_the_kept_rows_of_a_restored_person_lead_to(site):
         **places(url), "invoices": {"store": url, "find": {"user_id": "users.id"}, "action": "keep", "reason": "tax"},
         "scans": {"store": url, "find": {"invoice": "invoices.id"}}})
     shop.erase("email=bob@example.com")
-    shop.json("archive", "restore", part_with(shop, "users", 70), "--table", "users", "--key", 70, "--yes")
+    shop.json("restore", part_with(shop, "users", 70), "--table", "users", "--key", 70, "--yes")
     shop.db.sql("INSERT INTO scans VALUES (1, 1), (2, 2);")
     shop.replay()
     assert ids(shop, "scans") == [2]
@@ -527,7 +527,7 @@ def a_restored_person_does_not_take_the_tenant_off_the_record(site):
         INSERT INTO users VALUES (1, 1, 'a@x'), (1, 2, 'b@x'); INSERT INTO notes SELECT id, tenant, id FROM users;""")
     notes = shop.purge("notes", "id > 0")
     op = shop.erase("email=b@x", who="a@x")
-    shop.json("archive", "restore", op + 1, "--table", "users", "--key", "1,2", "--yes")
+    shop.json("restore", op + 1, "--table", "users", "--key", "1,2", "--yes")
     assert shop.json("rollback", notes, "--yes")["items"]["left_out"] == 1 and ids(shop, "notes") == [2]
     saved = shop.vault.folder / "erased.json"
     shop.json("subject", "backup", saved)
@@ -606,12 +606,13 @@ def the_leader_makes_it_final_in_shared_state_and_a_bucket(site):
     site.shop.sql(SHOP)
     machine = daemons_site.Machine(site, has_key=False, config={"log_level": "debug", "outside": {"x": {"task": "Do"}}})
     the_map = site.folder / "map.json"
-    the_map.write_text(json.dumps({"identities": ["email"], "places": places("shop")}))
+    head = {"version": 3, "identities": ["email"], "links": {"shop": [{"owner": ["orders.user_id", "items.order_id"]}]}}
+    the_map.write_text(json.dumps(head | {"places": places("shop")}))
     pattern = Vault(DROVER, site.folder / "vault", has_key=False).pattern
     if IS_LONG:
         migrate_an_erasure(machine, the_map)
     paper = {"paper": {"outside": "x", "send": {"email": "email"}}}
-    the_map.write_text(json.dumps({"identities": ["email"], "places": places("shop") | paper}))
+    the_map.write_text(json.dumps(head | {"places": places("shop") | paper}))
     old = machine.drover("sql", "purge", "--url", "shop", "--table", "items", "--where", "id IN (1, 4)", "--yes")["id"]
     machine.drover("legal-hold", "add", "case", "--map", the_map, f"email={ANN}", "--note", "x")
     machine.drover("legal-hold", "release", "case")

@@ -88,7 +88,7 @@ def the_children_of_a_masked_or_kept_person_go(site):
         shop = open_shop(site, identities=identities)
         the_map = json.loads(shop.map.read_text())
         the_map["places"]["users"] |= {**action, "children": {"orders": "delete"}}
-        shop.map.write_text(json.dumps(the_map))
+        shop.save_map(the_map)
         finish(shop, erase_under_hold(shop, "orders"))
         assert (ids(shop, "orders"), shop.states()) == ([1, 2], ["done"] * 2), (identities, action)
 
@@ -112,9 +112,8 @@ def a_held_row_that_was_to_be_masked_keeps_its_parent_until_the_release(site):
                                 editor INT REFERENCES users ON DELETE SET NULL);
             INSERT INTO posts VALUES (1, 1, 3), (3, 3, 1); INSERT INTO notes VALUES (3, 3);""")
         the_map = json.loads(shop.map.read_text())
-        the_map["places"]["users"]["children"] = {
-            "orders": "delete", "posts": {"owners": ["user_id"], "mentions": ["editor"], "mask": {"user_id": None}}}
-        shop.map.write_text(json.dumps(the_map))
+        the_map["places"]["users"]["children"] = {"orders": "delete", "posts": {"mask": {"user_id": None}}}
+        shop.save_map(the_map)
         hold(shop, "case", table, where)
         op = erase(shop, "email=ann@x")
         assert (ids(shop, "users"), ids(shop, "notes"), shop.states()) == ([1, 2, 3], [], ["open"]), where
@@ -141,14 +140,14 @@ def open_forum(site):
         INSERT INTO addresses SELECT id, 'Street ' || id FROM users;
         INSERT INTO bills SELECT id, id, id FROM users;""")
     the_map = json.loads(shop.map.read_text())
-    the_map["places"]["users"]["children"] = {"messages": {"owners": ["sender", "recipient"], "shared": "erase"}}
+    the_map["places"]["users"]["children"] = {"messages": {"shared": "erase"}}
     for table, place in {
         "alerts": {"find": [{"user_id": "users.id"}, {"email": {"from": "email", "ignore_case": True}}]},
         "bills": {"find": {"user_id": "users.id"}, "mask": {"user_id": None}},
         "addresses": {"find": {"id": "bills.address_id"}, "mask": {"street": None}},
     }.items():
         the_map["places"][table] = {"store": shop.db.url, **place}
-    shop.map.write_text(json.dumps(the_map))
+    shop.save_map(the_map)
     return shop
 
 
@@ -202,7 +201,7 @@ def a_finish_that_finds_nothing_is_verified_only_if_it_looked_in_the_same_place(
             the_map["places"]["notes"]["find"] = {"editor": "users.id"}
         else:
             the_map["places"]["notes"]["store"] = open_shop(site).db.url
-        shop.map.write_text(json.dumps(the_map))
+        shop.save_map(the_map)
         outcome = shop.replay("--finish", op)["verdict"]["verified"], shop.states()[-1]
         assert outcome == ((True, "done") if change == "expiry" else (False, "open")), change
 
@@ -246,7 +245,7 @@ def one_whose_held_table_was_dropped_can_be_finalized(site):
         shop.db.sql(f"DROP TABLE {table}")
         the_map = json.loads(shop.map.read_text())
         the_map["places"].pop(table, None)
-        shop.map.write_text(json.dumps(the_map))
+        shop.write_map(the_map["places"], the_map["identities"])
         doubts = shop.replay("--finish", op)["verdict"]["not_found_again"]
         assert (doubts, shop.states()[-1]) == ([{"place": table, "items": 1, "searched": False}], "open")
         shop.json("subject", "finalize", op, "--yes")
@@ -279,9 +278,8 @@ def a_cleared_reference_is_not_held_but_an_unknown_value_is(site):
         INSERT INTO orders VALUES (1, 1, 1), (3, 3, 3), (4, NULL, NULL);
         INSERT INTO notes VALUES (3, 3, NULL);""")
     the_map = json.loads(shop.map.read_text())
-    the_map["places"]["users"]["children"] = {
-        "carts": "delete", "orders": {"owners": ["user_id"], "mentions": ["cart_id"], "mask": {"user_id": None}}}
-    shop.map.write_text(json.dumps(the_map))
+    the_map["places"]["users"]["children"] = {"carts": "delete", "orders": {"mask": {"user_id": None}}}
+    shop.save_map(the_map)
     hold(shop, "bob", "orders", "user_id = 1")
     hold(shop, "germany", "notes", "country = 'DE'")
     hold(shop, "function", "carts", "sqlite_version() = '1'")
@@ -297,7 +295,7 @@ def a_persons_hold_grows_needs_its_map_and_outlasts_the_state(site):
     the_map = json.loads(shop.map.read_text())
     the_map["places"]["users"]["children"] = {"orders": "delete"}
     the_map["places"]["parcels"] = {"store": shop.db.url, "find": {"order_id": "orders.id"}}
-    shop.map.write_text(json.dumps(the_map))
+    shop.save_map(the_map)
     add = "legal-hold", "add", "case", "--map", shop.map, "--note", "x"
     shop.json(*add, "email=nobody@x", code=NOT_FOUND)
     queue = shop.vault.data / "queue.db"
@@ -333,7 +331,7 @@ def a_persons_hold_covers_shared_items_and_later_ones_of_every_lookup(site):
     the_map = json.loads(shop.map.read_text())
     for table, find in finds.items():
         the_map["places"][table] = {"store": shop.db.url, "find": find, "people": False}
-    shop.map.write_text(json.dumps(the_map))
+    shop.save_map(the_map)
     shop.json("legal-hold", "add", "case", "id=3", "--map", shop.map, "--note", "x")
     shop.db.sql("""UPDATE users SET avatar = id || '.png'; INSERT INTO files SELECT id, avatar FROM users;
                    INSERT INTO events SELECT id, json_object('user', id) FROM users;

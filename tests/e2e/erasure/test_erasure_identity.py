@@ -124,8 +124,8 @@ def a_rollback_gives_nothing_to_the_next_owner_of_the_id(site):
 def the_same_id_in_another_database_does_not_end_an_undo(site):
     shop, other = open_shop(site), open_shop(site)
     first = erase(shop, "id=3")
-    shop.map.write_text(json.dumps({"identities": ["id"], "places": {
-        "users": {"store": other.db.url, "find": {"id": "id"}, "mask": {"email": None}}}}))
+    other.write_map({"users": {"store": other.db.url, "find": {"id": "id"}, "mask": {"email": None}}}, ["id"])
+    shop.map = other.map
     erase_finally(shop, "id=3")
     assert roll_back(shop, first) == [0]
 
@@ -159,7 +159,7 @@ def a_person_whose_row_conflicts_in_a_restore_stays_erased(site):
         shop = open_shop(site, sql)
         erase(shop, "id=2", "id=3")
         shop.db.sql("INSERT INTO users VALUES (3, 'dan@x');")
-        shop.json("archive", "restore", part_with(shop, "users", 2), "--table", "users", "--key", 2, "--key", 3,
+        shop.json("restore", part_with(shop, "users", 2), "--table", "users", "--key", 2, "--key", 3,
                   "--yes")
         assert (shop.states("email=cy@x"), shop.states("email=ann@x")) == ([], ["done"])
 
@@ -409,8 +409,6 @@ def a_row_that_went_with_the_person_comes_back_without_its_mention(site):
             CREATE TABLE edits (id INTEGER PRIMARY KEY, editor INT REFERENCES users);
             CREATE TABLE lines (id INTEGER PRIMARY KEY, edit INT NOT NULL REFERENCES edits);
             INSERT INTO edits VALUES (1, 3), (2, 1); INSERT INTO lines VALUES (1, 1), (2, 2);""")
-        with editing_map(shop) as the_map:
-            the_map["places"]["users"]["children"] = {"edits": {"mentions": ["editor"]}}
         op = purge(shop, "users", 3)
         erase(shop, "email=ann@x")
         shop.json(command[0], op, *command[1:], "--yes")
@@ -491,8 +489,9 @@ def a_rollback_names_the_rows_that_lose_a_reference(site):
 @case("sqlite")
 def a_rename_does_not_bring_the_person_back(site):
     for options in (), ("--with-children",):
-        shop = open_shop(site, ORDERS + "DROP TABLE notes; CREATE TABLE memos (id INTEGER PRIMARY KEY, who INT);"
-                                        "INSERT INTO memos VALUES (1, 1), (3, 3), (9, 1);")
+        shop = open_shop(site, ORDERS)
+        shop.db.sql("DROP TABLE notes; CREATE TABLE memos (id INTEGER PRIMARY KEY, who INT);"
+                    "INSERT INTO memos VALUES (1, 1), (3, 3), (9, 1);")
         memos = shop.purge("memos", "id < 9", *options)
         shop.db.sql("ALTER TABLE memos RENAME TO notes; ALTER TABLE notes RENAME who TO user_id;")
         erase_finally(shop, "email=ann@x")
@@ -757,9 +756,9 @@ def a_repeat_with_a_wider_map_filters_older_archives(site):
 def a_repeat_through_a_table_of_addresses_changes_nothing(site):
     shop = open_shop(site, "CREATE TABLE aliases (id INTEGER PRIMARY KEY, user_id INT, email TEXT);"
                            "INSERT INTO aliases SELECT id, id, email FROM users;")
-    shop.map.write_text(json.dumps({"identities": ["email", "id"], "places": {
+    shop.write_map({
         "users": {"store": shop.db.url, "find": [{"id": "id"}, {"id": "aliases.user_id"}]},
-        "aliases": {"store": shop.db.url, "find": [{"email": "email"}, {"user_id": "users.id"}]}}}))
+        "aliases": {"store": shop.db.url, "find": [{"email": "email"}, {"user_id": "users.id"}]}}, ["email", "id"])
     first = erase(shop, "email=ann@x")
     erase_finally(shop, "email=ann@x")
     assert roll_back(shop, first) == [0] and ids(shop, "users") == ids(shop, "aliases") == [1, 2, 3]

@@ -23,14 +23,15 @@ OF_ANN = {"email": [ANN], "customer": [f"$(exit 1) {MARK}"]}
 class Outside(Shop):
     """The place "list" names the party "mail", by default a command that records its input."""
 
-    def __init__(self, site, party=None, has_key=False, **place):
-        super().__init__(site, has_key, SQL)
+    def __init__(self, site, party=None, has_key=False, is_valid=True, **place):
+        super().__init__(site, has_key, SQL, find=None)
         self.calls = self.vault.folder / "calls"
         self.calls.touch()
-        self.map.write_text(json.dumps({"identities": ["email", "id"], "places": {
+        self.write_map({
             "users": {"store": self.db.url, "find": [{"email": "email"}, {"id": "id"}]},
             "notes": {"store": self.db.url, "find": {"user_id": "users.id"}},
-            "list": {"outside": "mail", "send": {"email": "email", "customer": "users.payer"}, **place}}}))
+            "list": {"outside": "mail", "send": {"email": "email", "customer": "users.payer"}, **place}},
+            ["email", "id"], is_valid)
         config = self.vault.data / "drover.json"
         party = party or {"command": ["sh", "-c", '(cat; echo) >>"$0"', str(self.calls)]}
         config.write_text(json.dumps(json.loads(config.read_text()) | {"outside": {"mail": party}, "allow_rows": True}))
@@ -237,7 +238,7 @@ def only_a_hold_on_the_same_person_delays_an_early_task(site):
     shop = Outside(site, {"task": "Shred the file."}, early=True)
     the_map = json.loads(shop.map.read_text())
     the_map["places"]["users"] |= {"action": "mask", "mask": {"payer": None, "email": None}}
-    shop.map.write_text(json.dumps(the_map))
+    shop.save_map(the_map)
     op = shop.erase("--require-verified")
     shop.json("legal-hold", "add", "of-bob", "id=2", "--map", shop.map, "--note", "x")
     assert shop.tasks(op)[0]["identifiers"] == OF_ANN and not shop.waiting()
@@ -276,7 +277,7 @@ def a_further_address_is_sent_or_the_plan_warns(site):
 def a_map_cannot_define_a_party(site):
     for place in ({"outside": "true"}, {"outside": {"command": ["true"]}}, {"command": ["true"]}, {"send": {}},
                   {"send": {"x": "phone"}}, {"send": {"x": "users.nothing"}}):
-        Outside(site, **place).subject("erase", "id=1", code=INPUT)
+        Outside(site, is_valid=False, **place).subject("erase", "id=1", code=INPUT)
 
 
 sys.exit(run_cases(open_site))

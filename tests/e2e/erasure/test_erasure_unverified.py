@@ -25,14 +25,14 @@ class Leaky(Shop):
     """The map lacks the newsletter, which has Ann and Bob."""
 
     def __init__(self, site):
-        super().__init__(site, sql=SQL)
+        super().__init__(site, sql=SQL, find=None)
         self.map = self.vault.data / "subject-map.yaml"
         self.places = {"users": {"store": self.db.url, "find": [{"email": "email"}, {"id": "id"}]},
                        "notes": {"store": self.db.url, "find": {"user_id": "users.id"}}}
         self.add_places()
 
     def add_places(self, **more):
-        self.map.write_text(json.dumps({"identities": ["email", "id"], "places": self.places | more}))
+        self.write_map(self.places | more, ["email", "id"])
 
     def map_newsletter(self):
         self.add_places(newsletter={"store": self.db.url, "find": {"email": "email"}})

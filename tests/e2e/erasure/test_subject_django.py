@@ -284,10 +284,10 @@ def for_each_seed(site, check):
     assert not failures, "\n\n".join(failures)
 
 
-def compare_with_django(site, make_map, must_refuse=False):
+def compare_with_django(site, make_map):
     def finished(app):
         has_erased, said = app.erase(make_map(app))
-        if app.protected and has_erased and not must_refuse:  # links let the rest go, and Ann's own row stay
+        if app.protected and has_erased:  # links let the rest go, and Ann's own row stay
             assert not app.certificate()["verified"] and ("shop_user", 1) not in app.lost(), said
             app.roll_back()
             return False
@@ -297,11 +297,6 @@ def compare_with_django(site, make_map, must_refuse=False):
             app.roll_back()
         return has_erased
     for_each_seed(site, finished)
-
-
-@case("sqlite", "postgres")
-def an_old_map_erases_what_django_deletes(site):
-    compare_with_django(site, App.old_map, must_refuse=True)
 
 
 @case("sqlite", "postgres")

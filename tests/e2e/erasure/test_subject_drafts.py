@@ -20,6 +20,7 @@ from harness import DROVER, INPUT, PATIENCE_S, STORE, USAGE, ask_json, case, run
 FOUND = 13
 MEANINGS = ("owner", "mention", "same_person", "unrelated", "undecided")
 UNMAPPED = {("unmapped", "suppliers"), ("unmapped", "parcels")}  # by the shop's draft
+SHOP_LINKS = [{"owner": ["orders.user_id", "parcels.order_id"]}, {"mention": ["articles.created_by", "likes.user_id"]}]
 DOUBTFUL = {
     "gifts": "user_id int, guest_email text, FOREIGN KEY (user_id) REFERENCES users (id) ON DELETE CASCADE",
     "letters": "a int NOT NULL, b int NOT NULL, body text, FOREIGN KEY (a) REFERENCES users (id), "
@@ -146,9 +147,10 @@ def a_drafted_map_finds_a_person_and_the_check_finds_the_rest(site):
 @case(*ENGINES)
 def the_check_counts_children_other_maps_and_reasons(site):
     def map_of(name, table, find, **more):
-        return save(site.home, name, {"identities": ["id"], **more,
+        return save(site.home, name, {"version": 3, "identities": ["id"], **more,
                                       "places": {"a": {"store": "shop", "table": table, "find": {find: "id"}}}})
-    users = map_of("users.json", "users", "id", not_personal={"shop": dict.fromkeys(ODD, "test data")})
+    users = map_of("users.json", "users", "id", links={"shop": SHOP_LINKS},
+                   not_personal={"shop": dict.fromkeys(ODD, "test data")})
     events = map_of("events.json", "events", "user_id", not_personal={"shop": {"suppliers": "companies"}})
     assert findings(site.home, "--map", users) == {("unmapped", "events"), ("unmapped", "suppliers")}
     assert findings(site.home, "--map", users, "--map", events, "--url", site.url, code=0) == set()
@@ -161,7 +163,8 @@ def the_check_fails_on_each_doubt_until_the_map_settles_it(site):
     def check(places, *excused, code=FOUND):
         places = {"users": {"find": {"email": "email"}}, **places}
         return findings(site.home, "--map", save(site.home, "doubts.json", {
-            "identities": ["email"], "fail_on": ["all"],
+            "version": 3, "identities": ["email"], "fail_on": ["all"],
+            "links": {"shop": [*SHOP_LINKS, {"owner": ["gifts.user_id", "letters.a", "letters.b"]}]},
             "places": {name: {"store": "shop", **place} for name, place in places.items()},
             "not_personal": {"shop": dict.fromkeys([*ODD, "events", "suppliers", *excused], "test data")}}), code=code)
     doubts = {("polymorphic", "tags"), ("polymorphic", "admin_log"), ("key_value", "postmeta"), ("json", "hooks")}
@@ -193,8 +196,9 @@ def a_polymorphic_type_without_a_table_is_asked_about(site):
 def doubts_are_warnings_unless_the_map_or_an_option_asks_for_them(site):
     def check(*words, place=None, code=0, **more):
         users = {"store": "shop", "database": "blog", "find": {"email": "email"}, **(place or {})}
-        name = save(site.home, "m.json", {"identities": ["email"], "places": {"users": users}, **more, "not_personal": {
-            "shop": dict.fromkeys([*ODD, "events", "suppliers", "users", "orders", "parcels"], "test data")}})
+        excuses = dict.fromkeys([*ODD, "events", "suppliers", "users", "orders", "parcels"], "test data")
+        name = save(site.home, "m.json", {"version": 3, "identities": ["email"], "places": {"users": users}, **more,
+                                          "not_personal": {"shop": excuses}})
         text = drover(site.home, "subject", "check", "--map", name, *words, "--json", code=code)
         answer = json.loads(text) if code in (0, FOUND) else {}
         return [{one["table"] for one in answer.get(key, ())} for key in ("findings", "warnings")]
@@ -203,12 +207,11 @@ def doubts_are_warnings_unless_the_map_or_an_option_asks_for_them(site):
         CREATE TABLE carts (id_customer int); CREATE MATERIALIZED VIEW top AS SELECT email FROM users;""")
     doubts = {"tags", "hooks", "carts", "top"}
     try:
-        assert check() == check(place={"people": True}, fail_on=[]) == [set(), doubts]
+        assert check() == check(place={"people": True}) == check(fail_on=[]) == [set(), doubts]
         assert check(fail_on=["json"], code=FOUND) == [{"hooks"}, doubts - {"hooks"}]
         assert check("--fail-on", "unmapped", "--fail-on", "json", code=FOUND) == [doubts - {"tags"}, {"tags"}]
-        assert check("--fail-on", "all", code=FOUND) == check(place={"people": True}, code=FOUND) == [doubts, set()]
+        assert check("--fail-on", "all", code=FOUND) == [doubts, set()]
         assert check(place={"review": "ask the team"}, code=FOUND) == [{"users"}, doubts]
-        assert check(place={"people": True}, version=2) == [set(), doubts]
         check("--fail-on", "jsno", code=USAGE)
         check(fail_on=["jsno"], code=INPUT)
     finally:
@@ -344,14 +347,15 @@ def a_guess_does_nothing_until_it_is_confirmed(site):
 
 
 @case("sqlite")
-def a_review_stops_a_place_from_version_2_on(site):
-    values = {"identities": ["email"], "places": {
+def a_review_stops_a_place(site):
+    values = {"version": 3, "identities": ["email"], "places": {
         "users": {"store": "shop", "find": {"email": "email"}, "mask": {"born": None}},
         "events": {"store": "shop", "find": {"user_id": "users.id"}, "review": "a guess"}}}
-    result = verdict(site, values | {"version": 2}, "email=ann@example.org")
+    result = verdict(site, values, "email=ann@example.org")
     assert not result["verified"] and "events" in [row["table"] for row in result["not_searched"]]
     assert site.number("SELECT count(*) FROM events") == 900
-    verdict(site, values, "email=bob@example.org")  # there, a review is only a warning
+    del values["places"]["events"]["review"]
+    verdict(site, values, "email=bob@example.org")
     assert site.number("SELECT count(*) FROM events") == 600
 
 
@@ -405,9 +409,11 @@ def a_child_with_a_review_keeps_its_parent_and_secrets_are_not_exported(site):
     users["not_exported"] = "pasword"
     export(code=INPUT)
     users.update(not_exported=["Password", "prefs"], children={"tokens": {"not_exported": "key"}})
-    values = {"version": 2, "identities": ["user_id"], "stores": values["stores"], "places": {"users": users}}
+    old = {"version": 2, "identities": ["user_id"], "stores": values["stores"], "places": {"users": users}}
+    converted = drover(site.home, "subject", "convert", "--map", save(site.home, "old.json", old), "--json")
+    values = json.loads(converted)["file"]
     assert "HIDDEN" not in export()
-    verdict(site, values, "user_id=1")  # without links, listing the tokens for the report does not delete them
+    verdict(site, values, "user_id=1")  # in an old map, listing the tokens for the report does not delete them
     assert db.execute("SELECT Password, key FROM users, tokens").fetchall() == [(None, "HIDDEN")]
 
 
@@ -507,7 +513,7 @@ def schemas_and_partitions_are_tables_of_their_own_name(site):
 def what_cannot_be_looked_at_is_not_a_success(site):
     drover(site.home, "subject", "map", "--url", "redis://cache.invalid", code=INPUT)
     drover(site.home, "subject", "check", "--map", "absent.yaml", code=INPUT)
-    absent = save(site.home, "m.json", {"identities": ["id"],
+    absent = save(site.home, "m.json", {"version": 3, "identities": ["id"],
                                         "places": {"a": {"store": "sqlite:absent.db", "find": {"id": "id"}}}})
     drover(site.home, "subject", "check", "--map", absent, code=STORE)
     assert not pathlib.Path(site.home, "absent.db").exists()

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 # labels: asan=^sqlite plain='^(?!sqlite)' long
-"""In a map of version 3, each link has one meaning, and a link without one deletes nothing.
+"""In a map, each link has one meaning, and a link without one deletes nothing.
 
 Usage: BUILD [--long] [NAME...]"""
 import json
@@ -34,6 +34,7 @@ class LinkSite(SubjectSite):
             "version": 3, "identities": ["email", "id"], "stores": {"db": self.url}, "places": places,
             "links": {"db": links}, "not_personal": {"db": dict.fromkeys(self.tables, "excused")}}))
         pathlib.Path(f"{self.map}.reviewed").unlink(missing_ok=True)
+        self.reviews_itself = False
         if review:
             self.subject("review")
 
@@ -378,50 +379,10 @@ def mistakes_in_links_are_refused_with_their_line(s):
     s.subject("find", ANN, code=INPUT)
 
 
-# ---- older maps ----
-
-@case(*ENGINES)
-def a_converted_map_erases_the_same_rows(s):
-    create_forum(s)
-    s.sql("CREATE TABLE notes (id int PRIMARY KEY, who int); INSERT INTO notes VALUES (1, 1), (2, 2);")
-    s.tables.append("notes")
-    for keys in ("children: {comments: delete}", "shared: erase",
-                 "shared: erase, relations: [{table: notes, column: who, of: users}],"
-                 " children: {uploads: {owners: user_id}, posts: {mentions: edited_by}}",
-                 "mask: {email: null}, children: {uploads: delete, posts: {mask: {edited_by: null}}}"):
-        s.write_map(f"\n  users: {{store: db, find: {{email: email}}, {keys}}}")
-        before, results = s.dump(), []
-        for is_converted in False, True:
-            if is_converted:
-                s.map.write_text(json.JSONDecoder().raw_decode(s.subject("convert", "--json"))[0]["text"])
-                assert s.map.read_text().startswith("version: 3")
-            assert not s.erase().get("open_links")
-            results.append(s.dump())
-            s.drover("rollback", s.operation, "--yes")
-        assert results[0] == results[1] != before, (keys, results, s.map.read_text())
-
+# ---- places with "find" ----
 
 @case("sqlite")
-def an_older_map_is_not_verified_while_a_guess_leaves_the_persons_rows(s):
-    create_forum(s)
-    s.write_map("\n  users: {store: db, find: {email: email}, shared: erase}")
-    assert not s.erase_to(**ERASED | {"uploads": "1 2"})["verified"]
-    s.write_map("\n  users: {store: db, find: {email: email}, shared: erase, children: {uploads: {mentions: user_id}}}")
-    assert s.erase_to(**ERASED | {"uploads": "1 2"})["verified"]
-
-
-@case("sqlite")
-def an_older_map_is_not_verified_while_the_persons_profile_stays_as_shared(s):
-    create_social(s)
-    s.sql("DELETE FROM invites; CREATE UNIQUE INDEX one_account ON users (account_id)")
-    s.write_map("""
-      users: {store: db, find: {email: email}}
-      accounts: {store: db, find: {id: users.account_id}, shared: keep}""")
-    assert not s.erase_to(accounts="11 12 13", users="2", follows="1 2 3", invites="", posts="1 2 3")["verified"]
-
-
-@case("sqlite")
-def an_older_map_is_not_verified_while_rows_have_the_id_of_the_account_or_a_former_address(s):
+def an_erasure_is_not_verified_while_unlinked_rows_have_the_id_of_the_account_or_a_former_address(s):
     s.create(accounts=("nick text", "(11, 'ann')"), users=("email text, former_email text, account_id int",
                                                            "(1, 'ann@x.example', 'old@x.example', 11)"),
              posts=("account_id int", "(1, 11)"), newsletter=("email text", "(1, 'old@x.example')"))
@@ -436,6 +397,7 @@ def an_older_map_is_not_verified_while_rows_have_the_id_of_the_account_or_a_form
 def a_log_entry_about_the_person_is_masked_although_its_table_has_a_key_to_people(s):
     s.create(users=users(), log=(f"user_id int NOT NULL, about int, label text, {refers('user_id', 'users')}",
                                  "(1, 2, 1, 'Ann')"))
+    s.link(owner="log.user_id")
     s.write_map("""
       users: {store: db, find: {email: email}}
       about_her: {store: db, table: log, find: {about: users.id}, mask: {label: {text: erased}}, shared: erase}""")

@@ -10,6 +10,7 @@ import sys
 import paths  # noqa: F401
 from harness import ALL, INPUT, KILLED, REFUSED, case, run_cases
 from sql_site import Site
+from subject_maps import review
 
 PROFILE = '{"phone":"555 1",  "n": 1.50, "home": {"street": "Elm", "zip": 12}}'
 
@@ -34,7 +35,10 @@ class MaskSite(Site):
     def subject(self, place, *words, **more):
         path = pathlib.Path(self.data + ".yaml")
         users = {"store": self.url, "find": [{"email": "email"}, {"id": "id"}], **place}
-        path.write_text(json.dumps({"identities": ["email", "id"], "places": {"users": users}}))
+        path.write_text(json.dumps({"version": 3, "identities": ["email", "id"],
+                                    "links": {self.url: [{"owner": "bills.user_id"}]}, "places": {"users": users}}))
+        if not more:
+            review(f"{self.data}-review", path)
         said = self.drover("subject", *words, "--map", str(path), "--yes", "--json", **more)
         return more or json.JSONDecoder().raw_decode(said)[0]
 

@@ -50,7 +50,7 @@ def traces(shop, n):
 
 
 def write_map(shop, places, identities="[id]"):
-    (shop.data / "subject-map.yaml").write_text(f"identities: {identities}\nplaces:\n{places}")
+    (shop.data / "subject-map.yaml").write_text(f"version: 3\nidentities: {identities}\nplaces:\n{places}")
 
 
 def put_points(shop, payloads, collection="embeddings", **more):
@@ -102,6 +102,7 @@ def erase_despite_trouble(shop):
 @case
 def an_erasure_that_met_kills_and_an_outage_ends_like_any_other(shop):
     before = shop.dump()
+    shop.review()
     said = erase_despite_trouble(shop)
 
     # Only her data has gone.
@@ -151,6 +152,7 @@ def documents_that_the_map_misses_are_not_certified(shop):
     shop.documents.insert("shop", "letters", [
         {"_id": 1, "to": [{"email": f"A <{email(4).upper()}>"}], "user_id": 4},
         {"_id": 2, "to": [{"email": "x" + email(4)}], "user_id": 44}])
+    shop.review()
     try:
         shop.run(*erase(4))
     finally:
@@ -256,7 +258,7 @@ def older_archives_give_documents_back_without_the_mention(shop):
             ("purge", "pages", [0, 1]), ("purge", "talks", [1, 2]),
             ("mask", "pages", [2], "--mask", "last=null", "--mask", "seen_by=null")):
         shop.run("mongodb", verb, "--url", "docs", "--database", "shop", "--collection", collection, "--filter",
-                 json.dumps({"_id": {"$in": keys}}), "--whole-collection", "--yes", *more)
+                 json.dumps({"_id": {"$in": keys}}), "--allow-all", "--yes", *more)
     shop.run("subject", "erase", "id=4", "--yes")
     shop.run("subject", "finalize", "4", "--yes")
     shown = shop.run("archive", "export", "1", "--format", "jsonl")
@@ -273,7 +275,7 @@ def older_archives_give_documents_back_without_the_mention(shop):
 def documents_of_people_with_the_same_id_or_address_come_back(shop):
     def purge(collection, *keys):
         shop.run("mongodb", "purge", "--url", "docs", "--database", "shop", "--collection", collection, "--filter",
-                 json.dumps({"_id": {"$in": keys}}), "--whole-collection", "--yes")
+                 json.dumps({"_id": {"$in": keys}}), "--allow-all", "--yes")
     write_map(shop, """
       members: {store: docs, database: shop, find: [{_id: id}, {email: email}]}
       visits: {store: docs, database: shop, find: {member: members._id}}""", "[id, email]")
@@ -324,6 +326,7 @@ def create_leads(shop):
 @case
 def a_person_whom_no_store_has_gets_a_certificate(shop):
     create_leads(shop)
+    shop.review()
     shop.run("subject", "erase", "id=nobody", "--yes")
     assert [certificate(shop)[key] for key in ("people_found", "deleted", "verified")] == [0, 0, True]
 
@@ -459,7 +462,8 @@ def an_erased_person_does_not_return_under_the_name_from_before_a_reshard(shop):
     put_points(shop, {1: {"u": "ann", "old": True}, 2: {"u": "bob", "old": True}, 3: {"u": "ann"}}, "notes")
     write_map(shop, "  notes_live: {store: search, find: {u: id}}")
     purge_old_points(shop, "notes")
-    shop.run("qdrant", "reshard", *target, "--alias", "notes_live", "--shards", "2", "--writes-stopped", "--hold", "0")
+    shop.run("qdrant", "reshard", *target, "--alias", "notes_live", "--shards", "2", "--writes-stopped",
+             "--grace-period", "0")
     shop.run("subject", "erase", "id=ann", "--yes")
     shop.run("subject", "finalize", "3", "--yes")
     shop.run("rollback", "1", "--yes")
@@ -486,7 +490,7 @@ def a_new_field_of_a_masked_document_needs_a_review_although_the_sample_lacks_it
 def the_other_copy_of_a_reshard_is_not_certified(shop):
     point_alias(shop, "live", "embeddings")
     write_map(shop, "  live: {store: search, find: {user_id: id}}")
-    shop.run("qdrant", "reshard", "--url", shop.qdrant.url, "--collection", "live", "--shard-number", "5", "--yes",
+    shop.run("qdrant", "reshard", "--url", shop.qdrant.url, "--collection", "live", "--shards", "5", "--yes",
              code=PAUSED)
     shop.run("subject", "erase", "id=4", "--yes")
     facts = certificate(shop, 2)
@@ -502,7 +506,7 @@ def a_retired_collection_is_erased_only_beside_the_live_one(shop):
     old, live = (f"  {name}: {{store: search, find: {{user_id: id}}}}\n" for name in ("embeddings", "used"))
     write_map(shop, old)
     shop.run("subject", "erase", "id=14", "--yes", code=KILLED, fault="child.planned=kill")
-    shop.run("qdrant", "reshard", "--url", shop.qdrant.url, "--collection", "used", "--shard-number", "5", "--yes",
+    shop.run("qdrant", "reshard", "--url", shop.qdrant.url, "--collection", "used", "--shards", "5", "--yes",
              "--writes-stopped", code=KILLED, fault="reshard.moved=kill")
     shop.run("run", "1", code=BLOCKED)
     shop.run("subject", "erase", "id=4", "--yes", code=REFUSED)
@@ -530,6 +534,7 @@ def a_number_without_an_integer_index_is_told_to_be_a_string(shop):
 def a_list_that_also_mentions_somebody_else_is_not_cleared(shop):
     shop.documents.insert("shop", "memos", [{"_id": 1, "read_by": [4]}, {"_id": 2, "read_by": [4, 14]}])
     write_map(shop, "  memos: {store: docs, database: shop, find: {read_by: id}, mask: {read_by: null}}")
+    shop.review()
     shop.run("subject", "erase", "id=4", "--yes")
     assert [memo["read_by"] for memo in shop.documents.find("shop", "memos")] == [None, [4, 14]]
     assert (certificate(shop)["shared"], certificate(shop)["verified"]) == (1, False)
@@ -551,6 +556,7 @@ def what_another_lookup_finds_for_somebody_else_stays_in_every_store(shop):
       sessions: {store: cache, patterns: 'session:{people._id}:*', keys: '{people.key}'}
       embeddings: {store: search, find: {user_id: people._id}, keys: people.point}""", "[email]")
     assert "secret" not in shop.run("subject", "export", "email=a@p")
+    shop.review()
     shop.run("subject", "erase", "email=a@p", "--yes")
     assert {row["place"]: row["deleted"] + row["masked"] for row in certificate(shop)["places"] if row["shared"]} == {
         "mails": 1, "threads": 0, "folders": 2, "sessions": 2, "embeddings": 2}, certificate(shop)
@@ -602,6 +608,7 @@ def only_the_matching_elements_are_masked(shop):
              '{"_id": 2}', "--yes")
 
     # By the erasure.
+    shop.review()
     assert shop.json(*erase(4), "id=4")["verdict"]["verified"], certificate(shop, 2)
     assert stored(1) == thread(1, 4)
     assert shop.documents.find("shop", "profiles") == [{"_id": 1, "emails": [{"address": None}] * 2, "name": None}]
@@ -625,14 +632,14 @@ def only_the_matching_elements_are_masked(shop):
 
 @case
 def held_items_stay_and_are_counted(shop):
-    shop.run("legal-hold", "add", "a", "--url", "shop", "--table", "orders", "--where", "id = 4001", "--reason", "x")
-    shop.run("legal-hold", "add", "b", "--url", "cache", "--match", "session:4:1", "--reason", "x")
+    shop.run("legal-hold", "add", "a", "--url", "shop", "--table", "orders", "--where", "id = 4001", "--note", "x")
+    shop.run("legal-hold", "add", "b", "--url", "cache", "--match", "session:4:1", "--note", "x")
     shop.run(*erase(4))
     held = {row["place"]: row["held"] for row in certificate(shop)["places"] if row["held"]}
     assert held == {"users": 1, "orders": 3, "items": 6, "reviews": 1, "sessions": 1}, held
     assert len(about(shop.dump(), 4)) == 12
     for name in "ab":
-        shop.run("legal-hold", "release", name, "--reason", "x", "--yes")
+        shop.run("legal-hold", "release", name, "--note", "x", "--yes")
     shop.run(*erase(4))
     assert not about(shop.dump(), 4)
 
@@ -656,6 +663,7 @@ def a_hold_on_a_person_covers_every_store_until_its_release(shop):
     shop.redis("SET", "session:4:late", mark(4))
     shop.documents.insert("shop", "carts", [{"_id": "late", "owner": {"id": 4, "name": mark(4)}}])
     before = shop.dump()
+    shop.review()
     held = str(shop.json(*erase(4))["id"])
     shop.run("s3", "purge", "--url", "s3://uploads", "--prefix", "users/4", "--yes")
     assert shop.dump() == before

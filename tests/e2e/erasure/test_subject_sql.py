@@ -5,6 +5,7 @@
 import contextlib
 import json
 import pathlib
+import re
 import shutil
 import sys
 
@@ -16,19 +17,37 @@ import subject_review  # noqa: F401 (it registers its cases)
 import subject_verify  # noqa: F401 (it registers its cases)
 import subject_wide  # noqa: F401 (it registers its cases)
 from harness import ALL, BLOCKED, INPUT, KILLED, REFUSED, SERVERS, USAGE, case, run_cases, serving, start_over
+from subject_maps import links, review
+
+NOT_STARTED = INPUT, REFUSED, USAGE  # exit codes
 
 
 class SubjectSite(Site):
     def reset(self):
         shutil.rmtree(self.data, ignore_errors=True)
         self.map = pathlib.Path(self.data + ".yaml")
+        pathlib.Path(f"{self.map}.reviewed").unlink(missing_ok=True)
+        self.links, self.reviews_itself, self.is_reviewed = [], False, False
 
-    def write_map(self, places, identities="[email, id]"):
-        """The first place is in line 4."""
+    def link(self, *entries, **names_by_meaning):
+        """Sets the links of the following maps; see subject_maps.links."""
+        self.links = [*entries, *links(**names_by_meaning)]
+
+    def write_map(self, places, identities="[email, id]", reviews_itself=True):
+        """The first place is in line 4. The map is reviewed before an erasure, if it or the schema is new."""
         self.map.write_text(f"identities: {identities}\nstores: {{db: '{self.url}', r: 'redis://127.0.0.1:1'}}\n"
-                            f"places:{places}\n")
+                            f"places:{places}\nversion: 3\nlinks: {json.dumps({'db': self.links})}\n")
+        self.reviews_itself, self.is_reviewed = reviews_itself, False
+
+    def sql(self, text, *words, **more):
+        if re.search(r"\b(CREATE|ALTER|DROP)\b", text):
+            self.is_reviewed = False
+        return super().sql(text, *words, **more)
 
     def subject(self, verb, *words, **more):
+        if verb == "erase" and self.reviews_itself and not self.is_reviewed and more.get("code") not in NOT_STARTED:
+            review(f"{self.data}-review", self.map)
+            self.is_reviewed = True
         return self.drover("subject", verb, "--map", str(self.map), *words, **more)
 
     def find(self, *words):
@@ -52,6 +71,14 @@ class SubjectSite(Site):
         assert {table: self.rows(table) for table in expected} == before
         shutil.rmtree(self.data)
         return facts
+
+    def open_links(self, staying, *words):
+        """Erases, checks that all rows of the tables `staying` stay, and rolls back.
+
+        Returns the open links, and removes the data folder."""
+        facts = self.erase_and_undo(words, {table: " ".join(self.rows(table, columns="id")) for table in staying})
+        assert not facts["verified"]
+        return {row["link"] for row in facts["open_links"]}
 
     def preview_rollback(self, code=0):
         return json.loads(self.drover("rollback", "1", "--dry-run", "--json", code=code))
@@ -88,6 +115,7 @@ def a_dry_rollback_expects_the_parents_of_other_parts(s):
         INSERT INTO cards SELECT id, id, email, id + 1 FROM golfers; INSERT INTO stamps SELECT id, id FROM cards;
         INSERT INTO seats SELECT id, 1, email FROM golfers WHERE id = 1;""")
     tables = "golfers", "cards", "seats"
+    s.link(owner="cards.golfer stamps.card", unrelated="cards.club seats.club")
     s.write_map("".join(f"\n  {table}: {{store: db, find: {{email: email}}}}" for table in tables), "[email]")
     s.erase_and_undo(["email=a@x"], {"golfers": "2", "cards": "2", "stamps": "2", "seats": ""})
     s.subject("erase", "email=a@x", "--yes")
@@ -108,6 +136,7 @@ def a_dry_rollback_tries_references_that_were_cleared_or_masked(s):
         CREATE TABLE fares (id int PRIMARY KEY, rider int, {refers("rider", "riders")});
         INSERT INTO riders VALUES (1, 'a@x'), (2, 'b@x'); INSERT INTO mopeds VALUES (1, 1, 'a@x', NULL);
         INSERT INTO mopeds VALUES (2, 2, 'b@x', 1), (3, 2, 'b@x', 1); INSERT INTO fares VALUES (1, 1), (2, 2);""")
+    s.link(owner="mopeds.rider fares.rider", mention="mopeds.follows")
     s.write_map("""
       riders: {store: db, find: {email: email}}
       mopeds: {store: db, find: {email: email}}
@@ -133,6 +162,7 @@ def a_rollback_links_nothing_to_a_strangers_row(s):
         INSERT INTO campers VALUES (1, 'a@x'); INSERT INTO huts VALUES (1, 'one'), (2, 'two');
         INSERT INTO nights SELECT id, 1, id FROM huts; INSERT INTO leases SELECT id, 'a@x' FROM huts;
         INSERT INTO rents SELECT id, email, id FROM leases; INSERT INTO dues SELECT id, id FROM rents;""")
+    s.link(owner="nights.camper rents.lease dues.rent", mention="nights.hut")
     s.write_map("""
       campers: {store: db, find: {email: email}}
       nights: {store: db, find: {camper: campers.id}, mask: {camper: null, hut: null}}
@@ -181,6 +211,7 @@ def erase_a_baker(s):
         INSERT INTO crumbs SELECT id, id, NULL FROM loaves; INSERT INTO seeds SELECT id, id FROM crumbs;
         INSERT INTO dockets SELECT id, id FROM loaves; INSERT INTO wrappers SELECT id, 'a@x', code FROM loaves;
         INSERT INTO crusts SELECT id, 'a@x', id FROM loaves;""")
+    s.link(owner="loaves.baker wrappers.code crusts.loaf")
     s.write_map("""
       bakers: {store: db, find: {email: email}}
       loaves: {store: db, find: {baker: bakers.id}}
@@ -236,6 +267,7 @@ def a_rollback_follows_binary_keys_and_leaves_a_strangers_row_alone(s):
         INSERT INTO reels VALUES (1, 1);
         INSERT INTO boats VALUES ({value}, 1, 1, 1); INSERT INTO oars VALUES (1, '017f');
         INSERT INTO hails VALUES (1, '555 1234');""")
+    s.link(mention="boats.pier boats.reel")
     s.write_map("""
       anglers: {store: db, find: {email: email}}
       hails: {store: db, find: {phone: anglers.phone}}
@@ -282,6 +314,7 @@ def a_mask_that_writes_no_reference_is_undone_without_its_parent(s):
         CREATE TABLE quotes (id int PRIMARY KEY, payee int, name varchar(9),
                              {refers("payee", "payees", "ON DELETE SET NULL")});
         INSERT INTO payees VALUES (1, 'a@x'); INSERT INTO quotes VALUES (1, 1, 'Ann');""")
+    s.link(owner="quotes.payee")
     s.write_map("""
       payees: {store: db, find: {email: email}}
       quotes: {store: db, find: {payee: payees.id}, mask: {name: null}}""", "[email]")
@@ -314,7 +347,7 @@ def a_place_that_could_not_be_counted_passes_no_limit(s):
     with contextlib.closing(TcpProxy(s.port)) as proxy:
         proxy.set(Rule("cut_before", rb"count\(\*\), count.*calls", times=1000))
         url = s.url.replace(f":{s.port}/", f":{proxy.port}/") + "?sslmode=disable"
-        s.map.write_text(f"identities: [id]\nplaces: {{calls: {{store: '{url}', find: {{caller: id}}}}}}\n")
+        s.map.write_text(f"version: 3\nidentities: [id]\nplaces: {{calls: {{store: '{url}', find: {{caller: id}}}}}}\n")
         assert "--max-items" in s.subject("erase", "id=1", "--max-items", "5", "--yes", code=REFUSED)
         assert len(s.rows("calls")) == 20
         s.subject("erase", "id=1", "--yes")
@@ -333,6 +366,7 @@ def other_people_stay_and_parents_go_after_their_children(s):
         INSERT INTO homes VALUES (1), (2); INSERT INTO people VALUES (1, 1, NULL), (2, 2, 1), (3, 2, 2);
         INSERT INTO posts VALUES (1, 1, NULL), (2, 2, 1); INSERT INTO likes VALUES (1, 1), (1, 1), (2, 2);
         INSERT INTO visits VALUES (1, 'p-1'), (1, 'p-1'), (2, 'p-11');""")
+    s.link(owner="posts.author likes.post", mention="people.home people.boss posts.answers")
     s.write_map("""
       people: {store: db, find: {id: id}}
       homes: {store: db, find: {id: people.home}}
@@ -351,6 +385,7 @@ def create_buyers(s):
         CREATE TABLE tokens (id int PRIMARY KEY, buyer int NOT NULL, {refers("buyer", "buyers")});
         INSERT INTO buyers VALUES (1, 'ann@x'), (2, 'bob@x'); INSERT INTO bills VALUES (1, 1, 'Ann'), (2, 2, 'Bob');
         INSERT INTO tokens VALUES (1, 1), (2, 2);""")
+    s.link(owner="bills.buyer tokens.buyer")
 
 
 BUYERS = "\n  buyers:\n    store: db\n    find: {email: email}\n    "
@@ -366,9 +401,9 @@ def a_child_that_stays_must_be_able_to_lose_its_parent(s):
 
 
 @case("sqlite", "postgres", long=ALL)
-def the_children_of_a_masked_person_stay_unless_the_map_deletes_them(s):
+def the_children_of_a_masked_person_go_unless_the_map_keeps_them(s):
     create_buyers(s)
-    s.write_map(f"{BUYERS}mask: {{email: hash}}\n    children: {{tokens: delete}}")
+    s.write_map(f"{BUYERS}mask: {{email: hash}}\n    children: {{bills: {{action: keep, reason: tax}}}}")
     facts = s.erase_and_undo(["email=ann@x"], {"buyers": "1 2", "bills": "1 2", "tokens": "2"})
     assert [facts[key] for key in ("deleted", "masked", "kept")] == [1, 1, 1]
 
@@ -386,11 +421,12 @@ def a_held_person_outlasts_purges_and_erasures_until_the_release(s):
         CREATE TABLE dives (id int PRIMARY KEY, diver int NOT NULL, {refers("diver", "divers", "ON DELETE CASCADE")});
         CREATE TABLE depths (id int PRIMARY KEY, dive int NOT NULL, {refers("dive", "dives")});
         INSERT INTO divers VALUES (1, 'a@x'), (2, 'b@x'), (3, 'c@x'); INSERT INTO dives SELECT id, id FROM divers;""")
+    s.link(owner="dives.diver depths.dive")
     s.write_map("\n  divers: {store: db, find: {email: email}}", "[email]")
     s.drover("legal-hold", "add", "case", "email=a@x", "--map", str(s.map), "--note", "x")
     s.sql("INSERT INTO dives VALUES (4, 1); INSERT INTO depths SELECT id, id FROM dives;")
     s.subject("erase", "email=a@x", "email=b@x", "--yes")
-    purge = "sql", "purge", "--url", s.url, "--where", "id > 0", "--whole-table", "--yes", "--table"
+    purge = "sql", "purge", "--url", s.url, "--where", "id > 0", "--allow-all", "--yes", "--table"
     s.drover(*purge, "depths")
     s.drover(*purge, "divers", "--with-children")
     tables = "divers", "dives", "depths"
@@ -405,6 +441,7 @@ def a_child_that_is_written_late_is_masked_and_its_parent_goes(s):
     s.sql(f"""CREATE TABLE payers (id int PRIMARY KEY);
         CREATE TABLE slips (id int PRIMARY KEY, payer int, {refers("payer", "payers")});
         INSERT INTO payers VALUES (1); INSERT INTO slips VALUES (1, 1);""")
+    s.link(owner="slips.payer")
     s.write_map("\n  payers: {store: db, find: {id: id}, children: {slips: {mask: {payer: null}}}}")
     s.subject("erase", "id=1", "--yes", code=KILLED, fault="child.planned=kill")
     assert "drover run 1" in s.subject("erase", "id=1", "--yes", code=REFUSED)
@@ -457,6 +494,8 @@ FORUM = f"""CREATE TABLE users (id int PRIMARY KEY, email varchar(40), invited_b
     INSERT INTO topics VALUES (1, 1, 2, 'of ann'), (2, 2, 1, 'of bob');
     INSERT INTO replies VALUES (1, 1, 1, 'of ann'), (2, 2, 1, 'of ann'); INSERT INTO follows VALUES (1, 3, 1);"""
 USERS = "\n  users:\n    store: db\n    find: {email: email}\n    "
+OWNERS, MENTIONS = "topics.user_id replies.user_id follows.fan follows.star", "topics.editor_id users.invited_by"
+SHARED = "replies.topic_id letters.sender letters.receiver"
 # Bob replies to Ann's topic, and Ann writes to Di.
 ROWS_OF_OTHERS = "INSERT INTO replies VALUES (3, 1, 2, 'of bob'); INSERT INTO letters VALUES (1, 1, 4, 'to di');"
 
@@ -464,6 +503,7 @@ ROWS_OF_OTHERS = "INSERT INTO replies VALUES (3, 1, 2, 'of bob'); INSERT INTO le
 @case("sqlite", "postgres", long=ALL)
 def a_row_that_only_mentions_the_person_stays(s):
     s.sql(FORUM)
+    s.link(owner=f"{OWNERS} {SHARED}", mention=MENTIONS)
     s.write_map(USERS + "children: {topics: delete, replies: delete}")
     assert "of bob" not in s.subject("export", "email=ann@x")
     assert json.loads(s.subject("erase", "email=ann@x", "--dry-run", "--json", "--quiet"))["layout"]["others"] == 2
@@ -473,12 +513,15 @@ def a_row_that_only_mentions_the_person_stays(s):
 @case("sqlite", "postgres", long=ALL)
 def rows_of_others_go_only_if_the_map_says_so(s):
     s.sql(FORUM + ROWS_OF_OTHERS)
-    s.write_map(USERS + "children: {topics: delete, replies: delete}")
+    s.link(owner=f"{OWNERS} letters.sender letters.receiver", erase="replies.topic_id", mention=MENTIONS)
+    s.write_map(USERS)
     assert shared(s.find("email=ann@x")) == {"letters": 1}
     report = s.subject("export", "email=ann@x")
     assert "of bob" not in report and "to di" not in report
-    assert "shared: erase" in s.subject("erase", "email=ann@x", "--yes", code=REFUSED)
-    s.write_map(USERS + "shared: erase")
+    assert "shared: erase" in s.subject("erase", "email=ann@x", "--dry-run")
+    assert s.open_links(["users", "letters"], "email=ann@x") == {"letters.sender"}
+    s.link(owner=OWNERS, erase=SHARED, mention=MENTIONS)
+    s.write_map(USERS)
     report = s.subject("export", "email=ann@x")
     assert "of bob" not in report and "to di" in report
     s.erase_and_undo(["email=ann@x"], {"users": "2 3 4", "topics": "2", "replies": "", "letters": ""})
@@ -487,13 +530,16 @@ def rows_of_others_go_only_if_the_map_says_so(s):
 @case("sqlite", "postgres", long=ALL)
 def owners_in_the_map_decide_whose_a_row_is(s):
     s.sql(FORUM + ROWS_OF_OTHERS)
-    s.write_map(USERS + "shared: erase\n    children: {letters: {owners: receiver}}")
-    assert "owners" in s.subject("erase", "email=ann@x", "--yes", code=REFUSED)  # a mention that cannot be NULL
+    s.link(owner=OWNERS, erase="replies.topic_id letters.receiver", mention=f"{MENTIONS} letters.sender")
+    s.write_map(USERS)
+    assert s.open_links(["users", "letters"], "email=ann@x") == {"letters.sender"}  # a mention that cannot be NULL
     s.sql("UPDATE letters SET receiver = 1;")
     s.erase_and_undo(["email=ann@x"], {"users": "2 3 4", "letters": ""})
-    s.write_map(USERS + "owners: invited_by\n    children: {replies: {shared: erase}}")
-    assert "shared: erase" in s.subject("erase", "email=ann@x", "--yes", code=REFUSED)
-    s.write_map(USERS + "owners: invited_by\n    shared: erase")
+    s.link(owner=f"{OWNERS} users.invited_by", erase=SHARED, mention="topics.editor_id")
+    s.write_map(USERS)
+    assert s.open_links(["users"], "email=ann@x") == {"users.invited_by"}
+    s.link(owner=OWNERS, erase=f"{SHARED} users.invited_by", mention="topics.editor_id")
+    s.write_map(USERS)
     s.erase_and_undo(["email=ann@x"], {"users": "3 4", "topics": ""})
 
 
@@ -505,8 +551,9 @@ def a_mask_of_mentions_clears_only_the_column_that_names_the_person(s):
         CREATE TABLE pages (id int PRIMARY KEY, made_by int, changed_by int, body varchar(20));
         INSERT INTO tickets VALUES (1, 1, 2, 'of others'), (2, 2, 1, 'of others');
         INSERT INTO pages VALUES (1, 1, 2, 'of others'), (2, 2, 1, 'of others');""")
+    s.link(mention="tickets.assigned_to tickets.closed_by")
     s.write_map("""
-      agents: {store: db, find: {id: id}, children: {tickets: {mask: {assigned_to: null}}}}
+      agents: {store: db, find: {id: id}}
       pages: {store: db, find: [{made_by: agents.id}, {changed_by: id}], mask: {made_by: null, changed_by: null}}""")
     assert "of others" not in s.subject("export", "id=1")
     s.subject("erase", "id=1", "--yes")
@@ -527,9 +574,10 @@ def what_others_share_stays_until_the_map_decides(s):
         INSERT INTO clients VALUES (1, 'ann@x', 1, 'default'), (2, 'bob@x', 2, 'default'), (3, 'cy@x', 3, 'cy');
         INSERT INTO sales VALUES (1, 0, 'ann@x', NULL), (2, 0, 'guest@x', NULL), (3, 2, 'ann@x', 1), (4, 3, 'x', 3);
         INSERT INTO carts VALUES (1, 0), (2, 1), (3, 2); INSERT INTO images VALUES ('default'), ('cy');""")
+    s.link(mention="clients.site sales.ship_to")
     places = """
       clients: {store: db, find: [{email: email}, {id: id}]}
-      sales: {store: db, find: [{client_id: clients.id}, {email: email}], mentions: ship_to}
+      sales: {store: db, find: [{client_id: clients.id}, {email: email}]}
       sites: {store: db, find: {id: clients.site}}
       carts: {store: db, find: [{client_id: id}, {client_id: sales.client_id}]}
       images: {store: db, find: {id: clients.avatar}%s}"""
@@ -585,12 +633,9 @@ def a_map_names_relations_json_paths_and_several_types(s):
         INSERT INTO patrons VALUES (1, 'zoë@x'), (2, 'bob@x'); INSERT INTO loans VALUES (1, 1, 2), (2, 2, 1);
         INSERT INTO events VALUES (1, '{{"to": [{{"email": "zoë@x"}}]}}'), (2, '{{"from": {{"email": "zoë@x"}}}}');
         INSERT INTO stars VALUES (1, 'User', 1), (2, 'Admin', 1), (3, 'Post', 1);""")
+    s.link({"owner": "loans.patron", "to": "patrons.id"}, {"mention": "loans.lent_by", "to": "patrons.id"})
     s.write_map("""
-      patrons:
-        store: db
-        find: {id: id}
-        children:
-          loans: {owners: patron, relations: [{column: patron, of: patrons}, {column: lent_by, of: patrons}]}
+      patrons: {store: db, find: {id: id}}
       events: {store: db, find: {data.to.email: patrons.email}}
       stars: {store: db, find: {target: patrons.id}, when: {kind: [User, Admin]}}""")
     facts = s.erase_and_undo(["id=1"], {"patrons": "2", "loans": "2", "events": "2", "stars": "3"})
@@ -605,13 +650,14 @@ def no_second_way_leads_to_somebody_elses_row(s):
         CREATE TABLE gifts (id int PRIMARY KEY, guest_id int REFERENCES guests ON DELETE SET NULL, email text);
         INSERT INTO guests VALUES (1, 'a@g', NULL), (2, 'b@g', 5), (3, 'c@g', 5); INSERT INTO flats VALUES (5, 2);
         INSERT INTO staff VALUES (1, 'boss@g'); INSERT INTO gifts VALUES (1, 2, 'a@g'), (2, NULL, 'a@g');""")
+    s.link(owner="flats.guest_id", mention="guests.flat gifts.guest_id")
     s.write_map("""
       guests: {store: db, find: [{email: email}, {id: id}]}
       staff: {store: db, find: [{email: email}, {id: id}]}
       gifts: {store: db, find: {email: email}}
       flats: {store: db, find: {id: guests.flat}, shared: keep}""")
     s.erase_and_undo(["email=a@g"], {"guests": "2 3", "staff": "1", "gifts": "1"})
-    s.subject("erase", "email=b@g", "--yes", code=REFUSED)
+    assert s.open_links(["guests", "flats"], "email=b@g") == {"flats.guest_id"}
 
 
 # ---- older archives ----
@@ -625,7 +671,8 @@ def an_older_archive_gives_a_mention_back_as_null_and_outlasts_the_erasure(s):
     s.sql(f"""CREATE TABLE clerks (id int PRIMARY KEY); INSERT INTO clerks VALUES (1), (2);
         CREATE TABLE cases (id int PRIMARY KEY, assigned_to int, {refers("assigned_to", "clerks")});
         INSERT INTO cases VALUES (1, 1), (2, 1), (3, 1), (4, 2), (5, 2);""")
-    s.write_map("\n  clerks: {store: db, find: {id: id}, children: {cases: {mentions: assigned_to}}}")
+    s.link(mention="cases.assigned_to")
+    s.write_map("\n  clerks: {store: db, find: {id: id}}")
     purge(s, "cases", "id < 3")
     purge(s, "cases", "id < 5", "--with-children")
     number = json.JSONDecoder().raw_decode(s.subject("erase", "id=1", "--yes", "--json"))[0]["id"]
@@ -671,6 +718,7 @@ def a_reused_id_is_not_the_same_person(s):
     s.sql("""CREATE TABLE pupils (id int PRIMARY KEY, email text);
         CREATE TABLE essays (id int PRIMARY KEY, pupil_id int REFERENCES pupils);
         INSERT INTO pupils VALUES (1, 'other@p'), (2, 'first@p'); INSERT INTO essays VALUES (1, 2);""")
+    s.link(owner="essays.pupil_id")
     s.write_map("\n  pupils: {store: db, find: [{email: email}, {id: id}]}")
     purge(s, "pupils", "id = 2", "--with-children")
     s.sql("INSERT INTO pupils VALUES (2, 'second@p');")
@@ -685,6 +733,7 @@ def the_time_of_creation_tells_an_older_address_from_an_earlier_owner(s):
     kind = {"postgres": "timestamptz", "sqlite": "text"}.get(s.kind, "timestamp(3) NULL")
     s.sql(f"""CREATE TABLE subscribers (id int PRIMARY KEY, email text, created_at {kind});
         CREATE TABLE renewals (id int PRIMARY KEY, subscriber_id int, {refers("subscriber_id", "subscribers")});""")
+    s.link(owner="renewals.subscriber_id")
     s.write_map("\n  subscribers: {store: db, find: [{email: email}, {id: id}]}")
     first, backdated = "'2020-05-01 10:00:00.250'", "'2019-01-01 00:00:00'"
     for way, created, is_theirs in (("restore", first, True), ("restore", "'2020-05-01 10:00:00'", True),
@@ -696,12 +745,12 @@ def the_time_of_creation_tells_an_older_address_from_an_earlier_owner(s):
             INSERT INTO subscribers VALUES (1, 'bob@m', NULL), (2, 'old@m', {first});
             INSERT INTO renewals VALUES (1, 2);""")
         shutil.rmtree(s.data, ignore_errors=True)
-        purge(s, "renewals", "id = 1", "--whole-table")
+        purge(s, "renewals", "id = 1", "--allow-all")
         if way == "mask":
             s.drover("sql", "mask", "--url", s.url, "--table", "subscribers", "--where", "id > 0", "--allow-scan",
-                     "--whole-table", "--mask", "email=null", "--yes")
+                     "--allow-all", "--mask", "email=null", "--yes")
         else:
-            purge(s, "subscribers", "id > 0", "--whole-table")
+            purge(s, "subscribers", "id > 0", "--allow-all")
             s.drover(way.split()[0], "2", *["id=1"] * (way != "rollback" and not is_theirs), "--yes")
         s.sql(f"DELETE FROM subscribers WHERE id = 2; INSERT INTO subscribers VALUES (2, 'new@m', {created});")
         if "purge" in way:
@@ -717,12 +766,12 @@ def the_time_of_creation_tells_an_older_address_from_an_earlier_owner(s):
 @case("sqlite")
 def a_wrong_map_is_refused_with_its_line(s):
     s.sql("CREATE TABLE t (id int PRIMARY KEY, email text); CREATE TABLE u (id int PRIMARY KEY);")
-    for place in ("{store: nowhere, find: {id: id}}", "{store: db, find: {nothing: id}}", "{store: db}",
+    for place in ("{store: nowhere, find: {id: id}}", "{store: db, find: {nothing: id}}", "{store: r}",
                   "{store: db, table: nothing, find: {id: id}}", "{store: db, find: {id: t.nothing}}",
                   "{store: db, find: {id: phone}}", "{store: db, find: {id: u.id}}", "{store: db, find: {}}",
                   "{store: db, find: {id: {t.id}}}", "{store: db, find: {id: id}, action: keep}",
                   "{store: db, find: {id: id}, action: mask}", "{store: db, find: {id: id}, mask: {nothing: null}}",
-                  "{store: db, find: {id: id}, children: {c: {table: t}}}", "{store: db, find: {id: '{id}-{t.id}'}}",
+                  "{store: db, find: {id: id}, children: {c: {}}}", "{store: db, find: {id: '{id}-{t.id}'}}",
                   "{store: r, patterns: 'user:{id}*'}", "{store: r, patterns: '*{id}'}", "{store: r, keys: plain}",
                   "{store: r, patterns: 'u:{id}?:*'}", "{store: r, keys: '{t.id}{t.email}'}", "{store: r, keys: '{id'}",
                   "{store: 's3://b', prefixes: 'u/{id}-'}", "{store: r, keys: '{id}', mask: {a: null}}",

@@ -72,7 +72,9 @@ def a_reference_that_stays_empty_is_not_a_missing_row(site):
 def a_withdrawn_erasure_keeps_its_tables_under_a_daemon(site):
     places = {"people": {"store": site.url, "find": {"email": "email"}, "children": {"posts": "delete"}}}
     os.mkdir(site.data)
-    pathlib.Path(site.data, "subject-map.json").write_text(json.dumps({"identities": ["email"], "places": places}))
+    links = {site.url: [{"owner": "posts.author"}, {"mention": "posts.editor"}]}
+    the_map = {"version": 3, "identities": ["email"], "links": links, "places": places}
+    pathlib.Path(site.data, "subject-map.json").write_text(json.dumps(the_map))
     with serving("--data", site.data):
         site.drover("subject", "erase", "email=2@example.com", "--yes")
         site.drover("rollback", 1, "--yes")

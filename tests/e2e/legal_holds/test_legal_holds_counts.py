@@ -27,7 +27,7 @@ class CountSite(Site):
 
     def hold(self, name="four", where="account = 4"):
         self.drover("legal-hold", "add", name, "--url", self.url, "--table", "evidence", "--where", where,
-                    "--reason", "case 17")
+                    "--note", "case 17")
 
     def job(self, table="junk", where="id > 1", url=None):
         return "sql", "purge", "--url", self.url, "--table", table, "--where", where, "--allow-scan", "--yes"
@@ -100,7 +100,7 @@ def a_mask_is_checked_and_a_blocked_operation_rolls_back(s):
 def a_child_that_sees_a_loss_blocks_its_parent(s):
     s.hold()
     path = pathlib.Path(s.data + ".yaml")
-    path.write_text(f"identities: [id]\nstores: {{db: '{s.url}'}}\nplaces:\n"
+    path.write_text(f"version: 3\nidentities: [id]\nstores: {{db: '{s.url}'}}\nplaces:\n"
                     "  junk: {store: db, table: junk, find: {id: id}}\n")
     s.drover("subject", "erase", "--map", str(path), "id=7", "--yes", code=KILLED, fault="erase.before=kill")
     s.lose(4)
@@ -201,7 +201,7 @@ def a_slow_count_rests_unless_the_clock_went_back(s):
 @case("sqlite")
 def only_health_asks_the_store_over_http(s):
     folder = Folder(DROVER, s.data)
-    folder.json("legal-hold", "add", "four", "--url", s.url, "--table", "evidence", "--reason", "case 17")
+    folder.json("legal-hold", "add", "four", "--url", s.url, "--table", "evidence", "--note", "case 17")
     s.lose(4)
     config = folder.write("config.json", {"maintenance": {"enabled": False}})
     with folder.daemon("--no-catalog", "--config", config) as port:
@@ -232,7 +232,7 @@ def a_sharded_table_is_counted_on_every_shard(s):
     with contextlib.closing(sqlite3.connect(node, isolation_level=None)) as db:
         db.executescript("INSERT INTO users_s0 VALUES (1), (2); INSERT INTO users_s1 VALUES (3), (4);")
         s.drover("legal-hold", "add", "h", "--url", "catalog:tables", "--table", "users", "--where", "id > 1",
-                 "--reason", "case 17")
+                 "--note", "case 17")
         s.drover("sql", "purge", "--table", "users", "--where", "id < 4", "--allow-scan", "--yes")
         assert s.counts()[-1][1] == 3
         db.execute("DELETE FROM users_s1 WHERE id = 4")

@@ -143,7 +143,8 @@ def an_erasure_is_unmasked_after_the_release(s):
     users = {"store": "app", "find": {"id": "user_id"}, "mask": {"name": None}, "children": {"posts": "delete"}}
     places = {"users": users}
     subject_map = pathlib.Path(s.data + "-map.json")
-    subject_map.write_text(json.dumps({"identities": ["user_id"], "stores": {"app": s.url}, "places": places}))
+    subject_map.write_text(json.dumps({"version": 3, "identities": ["user_id"], "stores": {"app": s.url},
+                                       "links": {"app": [{"owner": "posts.author"}]}, "places": places}))
     s.drover("subject", "erase", "--map", str(subject_map), "user_id=2", "--yes")
     s.drover("legal-hold", "add", "person", "--map", str(subject_map), "user_id=2", "--note", "case 17")
     assert "person" in s.drover("rollback", "1", "--yes", "--quiet")

@@ -38,7 +38,7 @@ def object_id(days):
 
 
 def by_age(collection, field="at", age="30d"):
-    return "--collection", collection, "--older-than", age, "--field", field
+    return "--collection", collection, "--older-than", age, "--column", field
 
 
 class Site:
@@ -124,15 +124,15 @@ def an_unclear_unit_is_refused_and_a_wrong_one_deletes_nothing(site):
         assert "--column-type" in site.refusal(REFUSED, *by_age(name))
     site.fill("counted", [{"_id": seconds(i), "at": seconds(i)} for i in range(60)], "at")
     for words in (by_age("mixed"), by_age("mixed", "typo"), by_age("counted", "_id"),
-                  (*by_age("counted"), "--field-type", "milliseconds"), (*by_age("counted"), "--field-type", "date"),
+                  (*by_age("counted"), "--column-type", "milliseconds"), (*by_age("counted"), "--column-type", "date"),
                   by_age("counted", age="1s") + ("--filter", "{}")):
         site.refusal(REFUSED, *words)
     for words in ((), by_age("mixed", age="30"), by_age("mixed", age="-1d"), by_age("mixed", "$at"),
-                  by_age("mixed")[:4], by_age("mixed")[2:], (*by_age("mixed"), "--field-type", "years")):
+                  by_age("mixed")[:4], by_age("mixed")[2:], (*by_age("mixed"), "--column-type", "years")):
         site.refusal(INPUT, *words)
-    same(site.purge(*by_age("mixed"), "--field-type", "milliseconds"), 15)
+    same(site.purge(*by_age("mixed"), "--column-type", "milliseconds"), 15)
     same(site.values("mixed"), [i for i in range(60) if i < 30 or i % 2 == 0])
-    same(site.purge(*by_age("mixed"), "--field-type", "seconds"), 15)
+    same(site.purge(*by_age("mixed"), "--column-type", "seconds"), 15)
     same(site.values("mixed"), list(range(30)))
 
 
@@ -183,7 +183,7 @@ def tenants_have_their_own_ages(site):
 def minutes_that_may_mean_months_get_a_warning(site):
     site.fill("log", [{"_id": i, "at": date(i)} for i in range(-5, 5)], "at")
     for age, is_doubtful in ("6m", True), ("6min", False):
-        said = site.drover.run(*site.words("--collection", "log", "--older-than", age, "--field", "at", "--dry-run"))
+        said = site.drover.run(*site.words("--collection", "log", "--older-than", age, "--column", "at", "--dry-run"))
         same("6mo" in said.stdout + said.stderr, is_doubtful)
 
 
@@ -192,7 +192,7 @@ def the_newest_of_each_parent_stay(site):
             for i in range(200)]
     newest = "--keep-newest", "4", "--newest-per", "a", "--newest-per", "m.b", "--newest-by", "at"
     for n, (words, ok, days) in enumerate((((), 0, -1), (("--irreversible", "--filter", '{"ok": 1}'), 1, -1),
-                                           (("--older-than", "10d", "--field", "at"), 0, 10))):
+                                           (("--older-than", "10d", "--column", "at"), 0, 10))):
         site.fill(f"c{n}", [{"_id": i, "at": None if at is None else date(at), "a": a, "m": {"b": b}, "ok": flag}
                             for i, (at, a, b, flag) in enumerate(rows)], "a", "at")
         ranked = [(row[1:3], -row[0], i) for i, row in enumerate(rows) if None not in row and row[3] >= ok]
@@ -207,8 +207,8 @@ def the_newest_of_each_parent_stay(site):
     site.fill("live", [{"_id": 30, "at": 99, "a": 1}])
     site.drover.run("run", "4", "--yes")
     same(site.values("live"), [*range(6, 10), *range(16, 20), *range(24, 28), 30])
-    site.drover.run("legal-hold", "add", "h", "--url", site.servers.url, "--database", DB, "--collection", "live",
-                    "--filter", '{"a": {"$gt": 0}}', "--reason", "r")
+    site.drover.run("legal-hold", "add", "h", "--url", site.servers.url, "--database", DB, "--table", "live",
+                    "--filter", '{"a": {"$gt": 0}}', "--note", "r")
     same(site.purge("--collection", "live", "--keep-newest", "3", *newest[2:4], *newest[6:]), 1)
     same(site.answer["items"]["held"], 3)
 
@@ -259,15 +259,15 @@ def one_tenant_goes_from_every_collection(site):
     site.run(create="view", viewOn="numbers", pipeline=[])
     names = "numbers", "texts", "only", "rare", "ids", "shared"
     before = site.contents(*names)
-    site.refusal(REFUSED, "--tenant-field", "acount=42", "--allow-scan")
-    site.refusal(REFUSED, "--tenant-field", "account=42", "--allow-scan", "--collection", "ids")
-    site.refusal(INPUT, "--tenant-field", 'account="42"', "--allow-scan")
-    site.refusal(USAGE, "--tenant-field", "account=")
-    same(site.purge("--tenant-field", "account=42", "--temp-index", "--allow-scan"), 6)
+    site.refusal(REFUSED, "--tenant", "acount=42", "--allow-scan")
+    site.refusal(REFUSED, "--tenant", "account=42", "--allow-scan", "--collection", "ids")
+    site.refusal(INPUT, "--tenant", 'account="42"', "--allow-scan")
+    site.refusal(USAGE, "--tenant", "account=")
+    same(site.purge("--tenant", "account=42", "--temp-index", "--allow-scan"), 6)
     same([site.values(name) for name in ("numbers", "texts", "only", "shared")], [[3, 4, 5], [1, 2, 3], [], [42]])
     assert "app.ids" in site.drover.run("report", "1").stdout
-    same(site.purge("--tenant-field", f"account={oid.parts[0].hex()}", "--allow-scan"), 1)
-    same(site.purge("--tenant-field", f"account={key}", "--allow-scan"), 2)
+    same(site.purge("--tenant", f"account={oid.parts[0].hex()}", "--allow-scan"), 1)
+    same(site.purge("--tenant", f"account={key}", "--allow-scan"), 2)
     for operation in 3, 2, 1:
         site.roll_back(operation)
     same(site.contents(*names), before)
@@ -277,10 +277,10 @@ def a_collation_that_selects_other_spellings_is_warned_of(site):
     for strength in 2, 3:
         site.run(create=f"c{strength}", collation={"locale": "en", "strength": strength})
         site.fill(f"c{strength}", [{"t": t} for t in ("aB3x", "Ab3X", "other")], "t")
-    plan = site.drover.run(*site.words("--tenant-field", "t=aB3x", "--dry-run")).stdout
+    plan = site.drover.run(*site.words("--tenant", "t=aB3x", "--dry-run")).stdout
     assert "collation of app.c2" in plan and "collation of app.c3" not in plan, plan
     ranked = "--collection", "c2", "--keep-newest", "1", "--newest-by", "t"
-    plan = site.drover.run(*site.words("--tenant-field", "t=aB3x", *ranked, "--dry-run")).stdout
+    plan = site.drover.run(*site.words("--tenant", "t=aB3x", *ranked, "--dry-run")).stdout
     assert plan.count("collation of app.c2") == 1 and "t of app.c2 is text" in plan, plan
 
 
@@ -453,7 +453,7 @@ def an_erased_persons_contents_stay_out_of_older_archives(site):
     site.run(update="fs.files", updates=[{"q": {"_id": {"$in": [0, 19]}}, "u": {"$set": {"by": "ann"}}, "multi": True}])
     site.purge(*by_age("fs.files", "uploadDate"))
     file = site.drover.folder / "map.json"
-    file.write_text(json.dumps({"identities": ["user"], "places": {"uploads": {
+    file.write_text(json.dumps({"version": 3, "identities": ["user"], "places": {"uploads": {
         "store": site.servers.url, "database": DB, "collection": "fs.files", "find": {"by": "user"}}}}))
     assert "differ" not in site.drover.run("subject", "erase", "user=ann", "--map", str(file), "--yes").stdout
     export = "archive", "export", "1", "--format", "jsonl"
@@ -490,7 +490,7 @@ def measurements_go_and_come_back(site):
     same(len(site.client.find(DB, "series")), len(kept))
     site.roll_back(2)
     same(site.contents("series"), before)
-    same(site.purge("--tenant-field", "m.b=1", "--irreversible"), 200)
+    same(site.purge("--tenant", "m.b=1", "--irreversible"), 200)
     same(site.client.find(DB, "series", {"m.b": 1}), [])
 
 

@@ -63,7 +63,7 @@ def elastic_serverless(request):
 
 def write_map(site, index):
     site.data.mkdir(exist_ok=True)
-    (site.data / "subject-map.yaml").write_text(json.dumps({"identities": ["email"], "places": {
+    (site.data / "subject-map.yaml").write_text(json.dumps({"version": 3, "identities": ["email"], "places": {
         "users": {"store": site.url, "index": index, "find": {"email": "email"}}}}))
 
 
@@ -175,12 +175,12 @@ def an_index_without_sequence_numbers_stops_only_its_own_work(site):
             return with_settings(request, lambda name, settings: settings.update(shown if metrics in name else {}))
         front.before = answer
         for words in (BY_AGE, (*BY_AGE, "--irreversible"), DROP):
-            assert metrics in site.purge(*words, "--allow-misfits", index=pattern, code=REFUSED).stderr
+            assert metrics in site.purge(*words, "--allow-rejected", index=pattern, code=REFUSED).stderr
         site.purge(query=TENANT, index=pattern)
         same(site.counts()["done"], 1)
         site.roll_back()
         same(site.documents(pattern), before)
-    site.purge("--older-than", "0", "--field", "at", "--drop-indices", "--allow-all", index=empty)
+    site.purge("--older-than", "0", "--column", "at", "--drop-indices", "--allow-all", index=empty)
     assert site.exists(empty)
     site.purge(*DROP, "--irreversible", index=metrics)
     assert not site.exists(metrics)

@@ -53,7 +53,7 @@ def a_policy_does_each_nights_work(site):
 def erase(site, places, code=0):
     site.data.mkdir(exist_ok=True)
     (site.data / "subject-map.yaml").write_text(json.dumps(
-        {"identities": ["email"], "stores": {"search": site.url},
+        {"version": 3, "identities": ["email"], "stores": {"search": site.url},
          "places": {name: {"store": "search", **place} for name, place in places.items()}}))
     site.drover("subject", "review", code=code)
     site.drover("subject", "erase", f"email={ANN}", "--yes", code=code)
@@ -115,7 +115,7 @@ def the_second_search_finds_what_the_map_forgot(site):
 def an_older_archive_does_not_bring_the_person_back(site):
     site.add_stream([{"a": {"@timestamp": OLD, "email": ANN}, "b": {"@timestamp": OLD, "email": "bob@example.com"}},
                      {"c": {"@timestamp": NEW, "email": ANN}, "d": {"@timestamp": NEW, "email": "eve@example.com"}}])
-    site.purge("--older-than", "90d", "--field", "@timestamp", "--drop-indices")
+    site.purge("--older-than", "90d", "--column", "@timestamp", "--drop-indices")
     assert erase(site, {"events": {"index": site.name, "find": {"email": "email"}}})["verified"]
     site.roll_back(op="1", code=None)
     same((site.ids(), site.counts("1")["left_out"]), ({"b", "d"}, 1))
@@ -149,7 +149,7 @@ def a_draft_proposes_only_what_an_index_can_do(site):
 def a_held_person_stays(site):
     site.create({"1": {"email": ANN, "at": OLD}, "2": {"email": "bob@example.com", "at": OLD}})
     site.data.mkdir()
-    (site.data / "subject-map.yaml").write_text(json.dumps({"identities": ["email"], "places": {
+    (site.data / "subject-map.yaml").write_text(json.dumps({"version": 3, "identities": ["email"], "places": {
         "users": {"store": site.url, "index": site.name, "find": {"email": "email"}}}}))
     site.drover("legal-hold", "add", "case", f"email={ANN}", "--note", "dispute")
     site.put({"3": {"email": ANN, "at": OLD}})

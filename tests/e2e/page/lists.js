@@ -22,7 +22,7 @@ sql('shop.db', `${TABLES.map(name => `CREATE TABLE ${name} (id INTEGER PRIMARY K
 fs.mkdirSync(`${top}/data`, {mode: 0o700});
 const write = (name, value) => fs.writeFileSync(`${top}/data/${name}`, JSON.stringify(value));
 write('drover.json', {stores: {shop: `sqlite:${top}/shop.db`}, tend: {enabled: false}});
-write('subject-map.json', {identities: ['email'], places: {users: {store: 'shop', table: 'users', find: {email: 'email'}}}});
+write('subject-map.json', {version: 3, identities: ['email'], places: {users: {store: 'shop', table: 'users', find: {email: 'email'}}}});
 write('policies.yaml', {policies: {nightly: {store: 'shop', table: 'visits', where: 'id < 0', schedule: '15 3 29 2 *'}}});
 fs.writeFileSync(`${top}/tokens`, Object.entries(TOKENS).map(([role, line]) => `${line}:${tokenOf(role)}\n`).join(''), {mode: 0o600});
 const drover = (...words) => run(`${build}/drover`, '--data', `${top}/data`, ...words);
@@ -337,7 +337,7 @@ await travel({
     const words = [];
     for (const {name, command} of (await daemon.json('/kinds')).kinds.filter(kind => kind.command)) {
       await visit(`new/${name}`);
-      await see(`New job: ${command.label}`);
+      await see(`New job: ${command.name}`);
       words.push(...await privateWords(page));
     }
     assert.deepEqual([...new Set(words)], []);

@@ -15,7 +15,7 @@ sql('other.db', table('logs', 9));
 fs.mkdirSync(`${top}/data`, {mode: 0o700});
 const write = (name, value) => fs.writeFileSync(`${top}/${name}`, JSON.stringify(value));
 write('data/drover.json', {stores: {shop: `sqlite:${top}/shop.db`}, tend: {enabled: false}});
-write('data/subject-map.json', {identities: ['email'], places: {users: {store: 'shop', table: 'users', find: {email: 'email'}}}});
+write('data/subject-map.json', {version: 3, identities: ['email'], places: {users: {store: 'shop', table: 'users', find: {email: 'email'}}}});
 write('data/policies.yaml', {policies: {'old-sessions':
   {store: 'shop', table: 'sessions', older_than: {column: 'at', age: '90d'}, schedule: '15 3 29 2 *', timezone: 'Europe/Berlin'}}});
 fs.writeFileSync(`${top}/tokens`, ['read', 'admin'].map(role => `${role === 'admin' ? 'admin+rows' : role}:kim-${role}:${tokenOf(role)}\n`).join(''), {mode: 0o600});
@@ -203,7 +203,7 @@ await travel({
   },
 
   async 'no view shows internals, or a time without its zone'() {
-    drover('legal-hold', 'add', 'case-17', '--url', 'shop', '--table', 'visits', '--where', 'id = 50', '--reason', 'Litigation');
+    drover('legal-hold', 'add', 'case-17', '--url', 'shop', '--table', 'visits', '--where', 'id = 50', '--note', 'Litigation');
     const views = {overview: 'main.orders', policies: 'case-17', 'policies/old-sessions': 'Cutoff', erasures: NOTE, operations: NOTE, health: 'What to do',
       ...Object.fromEntries([1, ...Object.values(ops)].map(id => [`operations/${id}`, 'Last request']))};
     for (const [place, mark] of Object.entries(views)) {
@@ -256,14 +256,14 @@ await travel({
     await visit('new');
     const links = page.locator('.choices a strong');
     await links.first().waitFor();
-    const commands = (await daemon.json('/kinds')).kinds.filter(kind => kind.command).map(kind => kind.command.label);
+    const commands = (await daemon.json('/kinds')).kinds.filter(kind => kind.command).map(kind => kind.command.name);
     assert.deepEqual((await links.allTextContents()).sort(), [...commands, 'job file'].sort());
     assert.deepEqual(await page.locator('.choices .card').first().locator('strong').allTextContents(),
       ['sql purge', 'sql update', 'sql mask', 'sql run']);
     assert.equal(await page.getByText('table create').isVisible(), false);
     await checkLayout('choices');
     await links.first().click();
-    assert.equal(await page.getByLabel('Allow all').getAttribute('name'), 'whole-table');
+    assert.equal(await page.getByLabel('Allow all').getAttribute('name'), 'allow-all');
   },
 
   async 'the menu has no unused views, and at most two lines on a phone'() {

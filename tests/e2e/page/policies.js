@@ -30,9 +30,11 @@ function writeFile(text = JSON.stringify({policies})) {
 fs.mkdirSync(`${top}/data`, {mode: 0o700});
 writeFile();
 fs.writeFileSync(`${top}/data/subject-map.json`, JSON.stringify({
-  identities: ['email'], places: {users: {store, table: 'users', find: {email: 'email'}}, paper: {outside: 'office', send: {email: 'email'}}},
+  version: 3, identities: ['email'], links: {[store]: [{owner: 'notes.user_id'}]},
+  places: {users: {store, table: 'users', find: {email: 'email'}}, paper: {outside: 'office', send: {email: 'email'}}},
 }));
 fs.writeFileSync(`${top}/data/drover.json`, JSON.stringify({outside: {office: {task: 'Shred the file.'}}}));
+run(`${build}/drover`, '--data', `${top}/data`, 'subject', 'review');
 fs.writeFileSync(`${top}/tokens`, ['read', 'operate', 'admin'].map(role => `${role.replace('admin', 'admin+holds')}:kim-${role}:${tokenOf(role)}\n`).join(''), {mode: 0o600});
 const daemon = await startDaemon(0, '--tokens', `${top}/tokens`);
 const drover = (...words) => run(`${build}/drover`, '--data', `${top}/data`, ...words);
@@ -93,7 +95,7 @@ await travel({
   },
 
   async 'a hold, a failure and an odd name are shown as text'() {
-    drover('legal-hold', 'add', 'case-17', '--url', store, '--table', 'events', '--where', 'user_id = 2', '--reason', `Litigation ${MARKUP}`);
+    drover('legal-hold', 'add', 'case-17', '--url', store, '--table', 'events', '--where', 'user_id = 2', '--note', `Litigation ${MARKUP}`);
     await daemon.json(route('old-events', 'run'), {});
     await daemon.json(route(ODD, 'run'), {});
     await ended('old-events', 'done');

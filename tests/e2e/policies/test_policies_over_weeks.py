@@ -160,7 +160,7 @@ class Nights:
                                       json.dumps({"owner": HELD_OWNER}))),
                             ("carts", ("cache", "--match", f"cart:{HELD_OWNER}:*"))):
             self.command("legal-hold", *(("add", name, "--url", *words) if is_adding else ("release", name)),
-                         "--reason", "a dispute")
+                         "--note", "a dispute")
         self.model.has_holds = is_adding
 
     def catch_up(self, name, night):

@@ -28,6 +28,7 @@ import years_disk
 from fake_clock import Clock
 from harness import (DONE, IS_LONG, KILLED, REFUSED, STORE, UNHEALTHY, Failed, ask, ask_json, attempt, finish,
                      must, reserve_port, run_drover, same, scratch_folder, serving, until)
+from subject_maps import review
 from years_model import AGE_DAYS, HELD_OWNER, POLICIES, TABLES, Model, Row, Run
 
 SEED = int(os.environ.get("SEED", "1"))
@@ -125,9 +126,10 @@ class Installation:
         files = {"data/drover.json": config if IS_LONG else config | ages,
                  "daemon.json": config | ages,  # or a daemon would keep records for only a week
                  "data/policies.json": {"defaults": defaults, "policies": policies},
-                 "data/subject-map.json": {"identities": ["email"], "places": places}}
+                 "data/subject-map.json": {"version": 3, "identities": ["email"], "places": places}}
         for name, content in files.items():
             (self.folder / name).write_text(json.dumps(content))
+        review(self.data, self.data / "subject-map.json")
 
     def drover(self, *words, **how):
         return run_drover(self.data, *words, **how)

@@ -94,7 +94,7 @@ def a_dry_run_a_hold_a_setting_and_a_wrong_year_keep_archives(site):
 
 @case("sqlite")
 def an_erasure_becomes_final(site):
-    site.write("subject-map.json", {"identities": ["email"],
+    site.write("subject-map.json", {"version": 3, "identities": ["email"],
                                     "places": {"events": {"store": site.url, "find": {"email": "email"}}}})
     site.run(0, "subject", "erase", "--map", f"{site.data}/subject-map.json", "email=7@example.com", "--yes")
     site.run(31, *site.add_yearly_policy())

@@ -25,24 +25,23 @@ policies:
   {name}: {{store: app, table: log, older_than: {{column: created, age: {age}d}}, schedule: "0 0 1 {month} *"{more}}}
 """
 MAP = """\
-version: 2
+version: 3
 identities: [email, person_id]
+links:
+  app:
+    - owner: [addresses.person_id, orders.person_id, posts.person_id, comments.person_id]
+    - mention: [posts.edited_by, comments.post_id]
 places:
   people:
     store: app
+    people: true
     find: [{id: person_id}, {id: addresses.person_id}]
     children:
-      orders: delete
-      comments: {action: delete, owners: [person_id]}
-      posts:
-        owners: [person_id]
-        mentions: [edited_by]
-        mask: {person_id: null, title: {text: erased}}
-        reason: others have replied
+      posts: {mask: {person_id: null, title: {text: erased}}, reason: others have replied}
   addresses: {store: app, find: [{email: email}, {person_id: people.id}]}
   log: {store: app, find: [{email: email}, {email: addresses.email}]}
 """
-MAP_WITH_LINKS = """\
+MAP_WITH_LINKED_TABLES = """\
 version: 3
 identities: [email, person_id]
 links:
@@ -60,7 +59,7 @@ places:
   posts: {store: app, mask: {person_id: null, title: {text: erased}}, reason: others have replied}
 """
 MAP_FILE = "data/subject-map.yaml"
-LATE_LINKS = {"shares": "shares.upload_id", "reviews": "reviews.order_id"}  # that a map with links may leave open
+LATE_LINKS = {"shares": "shares.upload_id", "reviews": "reviews.order_id"}  # that a map may leave open
 
 
 def name_of(person):
@@ -86,7 +85,6 @@ class Application:
         self.database, self.terminal, self.places = database, terminal, places
         self.ids = itertools.count(len(NAMES) + 1)
         self.pending = {}
-        self.has_links = False  # its map is of version 3
         self.decided = set()  # the tables of LATE_LINKS that the map gives an owner
 
     def days_ago(self, days):
@@ -139,7 +137,7 @@ class Application:
             self.add_elsewhere(person)
 
     def add_linked_tables(self):
-        """The shapes that only a map with links can describe."""
+        """The shapes that need links of every kind."""
         tables = "profiles", "badges", "uploads", "shares", "invitations", "mailings"
         self.database.execute(*map(self.database.create_statement, tables))
         self.database.add_column("people", "profile_id", "integer REFERENCES profiles (id)")
@@ -189,8 +187,7 @@ class Application:
         self.terminal.write(MAP_FILE, f"{text}{places}stores: {{{names}}}\n")
 
     def undecided_tables(self):
-        """An older map guesses that their rows are the person's."""
-        return frozenset(LATE_LINKS.keys() - self.decided if self.has_links else ())
+        return frozenset(LATE_LINKS.keys() - self.decided)
 
     def decide(self, tables):
         """Makes their links owners."""

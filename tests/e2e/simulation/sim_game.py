@@ -10,7 +10,7 @@ from sim_history import History
 from sim_jobs import ERASURES
 
 STEPS_PER_HISTORY = 24
-SHARE_WITH_LINKS = 0.5  # of the histories; the others begin with a map of version 2
+SHARE_WITH_LINKED_TABLES = 0.5  # of the histories
 SHARE_WITH_A_TIER = 0.4  # of the histories
 SHARE_OF_TIER_KILLS = 0.25  # of their steps that can write to it
 SHRINK_SECONDS_MAX = 120
@@ -39,8 +39,8 @@ def draw(seed, always_has_a_tier=False):
     weights = [step.weight * dice.choice([0, 1, 1, 1, 3]) for step in sim_steps.STEPS]
     moves = [(step.function, {name: dice.choice(values) for name, values in step.choices.items()})
              for step in dice.choices(sim_steps.STEPS, weights, k=STEPS_PER_HISTORY)]
-    if dice.random() < SHARE_WITH_LINKS:
-        moves[0] = sim_steps.begin_with_links, {}
+    if dice.random() < SHARE_WITH_LINKED_TABLES:
+        moves[0] = sim_steps.begin_with_linked_tables, {}
     has_a_tier = dice.random() < SHARE_WITH_A_TIER
     return with_a_tier(moves, dice) if has_a_tier or always_has_a_tier else moves
 

@@ -14,11 +14,8 @@ def shapes_of_erasure(history, erasure):
     model, job = history.model, erasure.job
     deleted = {change.key[0] for change in erasure.certain_changes() if change.after is None}
     yield from (DELETIONS[table] for table in deleted & DELETIONS.keys())
-    if history.application.has_links and erasure.status == "done":
-        if "profiles" not in history.database.columns and job.undecided:
-            yield "an erasure uses a converted map"
-        if job.blocked(model.rows, erasure.subjects):
-            yield "a link without a decision blocks rows"
+    if erasure.status == "done" and job.blocked(model.rows, erasure.subjects):
+        yield "a link without a decision blocks rows"
     if "shares" in deleted:
         earlier = [each for each in model.erasures() if each.order < erasure.order and each.is_verified is False]
         if any("shares" in each.job.undecided and each.people() <= erasure.people() for each in earlier):
@@ -32,7 +29,7 @@ def shapes_of_erasure(history, erasure):
 
 
 def shapes_met(history):
-    if history.application.has_links:
-        yield "the map has links"
+    if "profiles" in history.database.columns:
+        yield "the application has the linked tables"
     for erasure in history.model.erasures():
         yield from shapes_of_erasure(history, erasure)

@@ -11,7 +11,7 @@ import shlex
 import signal
 
 from harness import BLOCKED, DONE, EARLY, INTERRUPTED, KILLED, NOT_FOUND, REFUSED, ROLLED_BACK, UNHEALTHY
-from sim_application import MAP_FILE, MAP_WITH_LINKS, NAMES, POLICY, WRITES
+from sim_application import MAP_WITH_LINKED_TABLES, NAMES, POLICY, WRITES
 from sim_database import TEXT
 from sim_jobs import (ERASURES, FAMILY_PURGES, FILES, HOLDS, LINKED_PURGES, LIST_PURGE, MASKS, PURGES, UPDATES, File,
                       PolicyRun, Purge, PurgeElsewhere, Replay, equal, hold_elsewhere)
@@ -520,25 +520,12 @@ def review_the_map(history):
     history.conclude(answer)
 
 
-def begin_with_links(history):
+def begin_with_linked_tables(history):
     """Only ever the first move, because earlier archives would not have the new columns."""
     history.application.add_linked_tables()
-    history.application.write_map(MAP_WITH_LINKS)
-    history.application.has_links = True
+    history.application.write_map(MAP_WITH_LINKED_TABLES)
     history.note_writes()
     review_the_map(history)
-
-
-@step(3)
-def convert_the_map(history):
-    """The new map means the same as the old one, but only for the tables that exist now."""
-    application = history.application
-    if not application.has_links:
-        answer = history.terminal.run("subject", "convert", "--output", "converted.yaml")
-        expect(history, answer, [DONE], "drover subject convert")
-        history.terminal.move("converted.yaml", MAP_FILE)
-        application.has_links, application.decided = True, set(history.database.columns)
-        review_the_map(history)
 
 
 @step(6, way=WAYS)

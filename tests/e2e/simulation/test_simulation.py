@@ -139,7 +139,7 @@ def shortcuts_meet_kills_holds_and_erasures(site):
 @case("sqlite", long=("postgres", "mariadb"))
 def blocked_rows_are_erased_after_the_decision(site):
     """Few seeds draw these steps in this order."""
-    begin = [(sim_steps.begin_with_links, {}), (sim_steps.erase, {"job": ERASURES[1], "way": None})]
+    begin = [(sim_steps.begin_with_linked_tables, {}), (sim_steps.erase, {"job": ERASURES[1], "way": None})]
     decide = sim_steps.decide_the_links, {"way": None}
     for moves in [*begin, decide], [*begin, (sim_steps.finalize, {"which": 0}), decide]:
         game = Game(site, moves, lambda name: name in KNOWN_FAULTS)
@@ -196,9 +196,10 @@ def the_model_notices_a_wrong_meaning_of_a_link(site):
             (", {link: people.former_email, to: email}", ""),
             ("owner: {link: badges", "unrelated: {link: badges"),
             ("undecided: shares", "owner: shares")]
-    moves = [(sim_steps.begin_with_links, {}), (sim_steps.erase, {"job": ERASURES[0], "way": None})]
+    moves = [(sim_steps.begin_with_linked_tables, {}), (sim_steps.erase, {"job": ERASURES[0], "way": None})]
     for truth, lie in lies:
-        with unittest.mock.patch.object(sim_steps, "MAP_WITH_LINKS", sim_steps.MAP_WITH_LINKS.replace(truth, lie)):
+        wrong_map = sim_steps.MAP_WITH_LINKED_TABLES.replace(truth, lie)
+        with unittest.mock.patch.object(sim_steps, "MAP_WITH_LINKED_TABLES", wrong_map):
             game = Game(site, moves, lambda name: name in KNOWN_FAULTS)
         names = "a job changes a row that it does not select", "it is done with rows left"
         must(game.violation and game.violation.name in names, f"{lie}: {game.violation}")

@@ -157,7 +157,8 @@ def write_files(site):
     keys, the_map = pathlib.Path(f"{site.folder}-keys"), pathlib.Path(f"{site.folder}-map.json")
     keys.write_text("".join(f"{n}\n" for n in range(1, 20000)))
     place = {"store": site.url, "table": "users", "find": {"id": "id"}, "children": {"orders": "delete"}}
-    the_map.write_text(json.dumps({"identities": ["id"], "places": {"users": place}}))
+    links = {site.url: [{"owner": "orders.user_id"}]}
+    the_map.write_text(json.dumps({"version": 3, "identities": ["id"], "links": links, "places": {"users": place}}))
     return {"KEYS": keys, "MAP": the_map}
 
 

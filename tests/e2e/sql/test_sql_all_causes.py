@@ -109,7 +109,7 @@ def an_erasure_names_every_place_and_where_the_key_goes(site):
     triggers = make_family(site, 1) | {add_table(site, "logins")}
     places = {name: {"store": site.url, "table": name, "find": {"id": "id"}} for name in ("users", "logins")}
     places["users"]["children"] = {"notes_0": "delete"}
-    the_map = {"identities": ["id"], "places": places}
+    the_map = {"version": 3, "identities": ["id"], "links": {site.url: [{"owner": "notes_0.id"}]}, "places": places}
     said, _ = refuse(site, "subject", "erase", "--map", write(site, "map", the_map), "id=1")
     same(triggers_in(said), triggers)
     assert '"allow_triggers"' in said and '"options"' in said, said

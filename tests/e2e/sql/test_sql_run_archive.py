@@ -46,7 +46,7 @@ def lines_and_keys(rows):
 def the_result_counts_held_rows_by_line(site):
     create(site)
     site.drover("legal-hold", "add", "case-7", "--url", site.url, "--table", "logs", "--where", "id = 1",
-                "--reason", "audit", "--yes")
+                "--note", "audit", "--yes")
     result = answer(site, "sql", "run", FILE, "--url", site.url, "--yes", "--allow-scan")
     expected = [("line 1", 4, 0), ("line 2", 3, 0), ("line 4", 2, 0), ("line 5", 3, 1), ("line 6", 1, 0)]
     for found in result, answer(site, "status", "last"), answer(site, "report", "1"):
@@ -75,7 +75,7 @@ def erased_people_are_left_out(site):
     create(site)
     run(site)
     places = pathlib.Path(site.folder + "-map.json")
-    places.write_text(json.dumps({"identities": ["number"], "stores": {"shop": site.url},
+    places.write_text(json.dumps({"version": 3, "identities": ["number"], "stores": {"shop": site.url},
                                   "places": {"orders": {"store": "shop", "find": [{"id": "number"}]}}}))
     site.drover("key", "create", site.folder + ".key")
     site.drover("subject", "erase", "--map", places, "number=3", "--yes")

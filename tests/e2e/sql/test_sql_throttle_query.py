@@ -118,7 +118,7 @@ def children_wait_until_an_admin_removes_it(site):
             assert '"max_delay_ms"' in str(call("", misspelt, status=[400]))
         place = {"store": "s", "find": {"n": "name"}, "options": {"tuning": job["tuning"]}}
         erasure = {"kind": "subject.erase", "people": [{"name": "1"}],
-                   "map": {"identities": ["name"], "stores": {"s": site.url}, "places": {"t": place}}}
+                   "map": {"version": 3, "identities": ["name"], "stores": {"s": site.url}, "places": {"t": place}}}
         assert "throttle query" in str(call("", erasure, "operate", [400]))
         site.drover("tune", "1", "--throttle-query", "")
         reaches(call, "done", "status")

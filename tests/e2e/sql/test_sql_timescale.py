@@ -89,7 +89,7 @@ def an_age_needs_no_consent_and_dropped_chunks_are_made_again(site):
         site.make(key)
         old = site.rows("metrics")
         site.sql("INSERT INTO metrics VALUES (now(), 1)")
-        site.drover("sql", "purge", "--url", site.url, "--table", "metrics", "--older-than", "90d", "--field", "time",
+        site.drover("sql", "purge", "--url", site.url, "--table", "metrics", "--older-than", "90d", "--column", "time",
                     "--yes")
         assert len(site.rows("metrics")) == 1
         site.sql("SELECT drop_chunks('metrics', now() + interval '9 days')")
@@ -293,7 +293,8 @@ def a_person_is_erased(site):
     site.make()
     whole, kept = site.rows("metrics"), site.rows("metrics", "device <> 3")
     path = pathlib.Path(site.folder + "-map.json")
-    path.write_text(json.dumps({"identities": ["email"], "stores": {"iot": site.url},
+    path.write_text(json.dumps({"version": 3, "identities": ["email"], "stores": {"iot": site.url},
+                                "links": {"iot": [{"owner": "metrics.device"}]},
                                 "places": {"devices": {"store": "iot", "find": {"email": "email"}}}}))
     site.drover("subject", "erase", "--map", path, "email=3@example.com", "--yes")
     assert site.rows("metrics") == kept

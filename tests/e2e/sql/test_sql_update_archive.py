@@ -200,11 +200,14 @@ def people(site):
         INSERT INTO letters VALUES ('é{n}', '{name}@x.org', '{name}');
         INSERT INTO invoices VALUES ({n + 20}, {n}, '{name}');""" for n, name in enumerate(("ann", "bob", "cy"), 1)))
     path = pathlib.Path(site.folder + "-map.json")
-    path.write_text(json.dumps({"identities": ["email"], "stores": {"shop": site.url}, "places": {
+    links = {"shop": [{"owner": ["orders.user_id", "invoices.user_id", {"link": "visits.visitor", "to": "users.id"}]},
+                      {"mention": "tasks.user_id"}]}
+    places = {
         "users": {"store": "shop", "find": {"email": "email"},
-                  "children": {"invoices": {"mask": {"user_id": None, "secret": None}},
-                               "visits": {"relations": [{"column": "visitor", "of": "users"}]}}},
-        "letters": {"store": "shop", "find": {"address": "email"}, "mask": {"address": None, "secret": None}}}}))
+                  "children": {"invoices": {"mask": {"user_id": None, "secret": None}}}},
+        "letters": {"store": "shop", "find": {"address": "email"}, "mask": {"address": None, "secret": None}}}
+    path.write_text(json.dumps({"version": 3, "identities": ["email"], "stores": {"shop": site.url}, "links": links,
+                                "places": places}))
     path.chmod(0o600)
     return "subject", "erase", "--map", path, "email=ann@x.org", "--yes"
 

@@ -409,7 +409,7 @@ def node_down_in_a_hold(case, rf):
     case.drover.finish(run)
     case.node(4).die()
     case.node_is("down", 4)
-    case.drover.must("table", "hold", "users", "--for", "0s", *YES)
+    case.drover.must("table", "grace-period", "users", "--for", "0s", *YES)
     must(case.settle(2) == "rolled back" and case.holds(1) == 1, f"layout is {case.layout()}")
     case.check_all(skip=(4,))
 
@@ -435,7 +435,7 @@ def drop_with_a_node_down(case):
     case.node_is("down", 2)
     case.drover.must(*case.drop_args())
     case.node(2).start()
-    case.drover.must("cleanup", "--clusters", "--yes")
+    case.drover.must("cleanup", "--leftovers", "--yes")
     case.check_all()
 
 
@@ -467,7 +467,7 @@ def change_schema(case, rf):
     case.drover.must(*exec_args("ADD COLUMN v string", "DROP COLUMN v"), wanted=ROLLED_BACK)  # the undo must not run
     for node in case.nodes.all[:2]:
         node.hook("drop_after:1:^ALTER TABLE")  # a lost reply must not make it run twice
-    run = case.drover.start(*exec_args("ADD COLUMN extra int", "DROP COLUMN extra"), "--hold", "1h")
+    run = case.drover.start(*exec_args("ADD COLUMN extra int", "DROP COLUMN extra"), "--grace-period", "1h")
     case.until_held(3)
     case.drover.must("rollback", 3, *YES)
     case.drover.finish(run)

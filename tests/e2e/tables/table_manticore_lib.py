@@ -46,7 +46,7 @@ class Case:
         return args
 
     def rebalance_args(self, *more, add=(), remove=(), hold="0s"):
-        args = ["table", "rebalance", self.TABLE, "--hold", hold, "--yes", "--quiet", *more]
+        args = ["table", "rebalance", self.TABLE, "--grace-period", hold, "--yes", "--quiet", *more]
         for n in add:
             args += ["--add", self.node(n).option]
         for n in remove:
@@ -54,7 +54,7 @@ class Case:
         return args
 
     def drop_args(self, *more, hold="0s"):
-        return ["table", "drop", self.TABLE, "--hold", hold, "--yes", "--quiet", *more]
+        return ["table", "drop", self.TABLE, "--grace-period", hold, "--yes", "--quiet", *more]
 
     def create(self, shards, rf, numbers=(1, 2, 3)):
         self.drover.must(*self.create_args(shards, rf, numbers))

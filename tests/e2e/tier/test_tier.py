@@ -13,6 +13,7 @@ import sys
 import paths  # noqa: F401
 from advice import Advice, dry_runs, follow
 from sql_site import Site
+from subject_maps import review
 from fake_clock import later
 from parquet_readers import duckdb, find_duckdb
 from harness import (ALL, BLOCKED, DAMAGED, DROVER, INPUT, KILLED, REFUSED, USAGE, ask, ask_json, case, run_cases,
@@ -77,7 +78,9 @@ class Events(Site):
         """Returns the certificate."""
         path = pathlib.Path(f"{self.folder}-map.json")
         places = {"events": {"store": self.url, "find": {"email": "email"}}}
-        path.write_text(json.dumps({"identities": ["email"], "places": places}))
+        links = {self.url: [{"owner": "notes.event_id"}]}
+        path.write_text(json.dumps({"version": 3, "identities": ["email"], "links": links, "places": places}))
+        review(self.data, path)
         erasure = self.json("subject", "erase", "email=ann@example.org", "--map", path, "--yes", **how)
         return self.certificate(erasure["id"])
 

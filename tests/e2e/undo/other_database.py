@@ -59,7 +59,7 @@ def another_server_at_the_same_address_is_left_alone(db):
         tunnel.target = ("127.0.0.1", db.port)
         db.fill("upgraded", "id int PRIMARY KEY, due int", "n, n")
         other.fill("upgraded", "id int PRIMARY KEY, due int", "n, n")
-        db.drover("purge", "--store", url, "--database", "public" if db.kind == "postgres" else url.split("/")[-1],
+        db.drover("purge", "--url", url, "--database", "public" if db.kind == "postgres" else url.split("/")[-1],
                   "--collection", "upgraded", "--filter", '{"due": {"lt": 9}}', "--temp-index", "--yes",
                   fault="erase.after=kill", code=KILLED)
         tunnel.target = ("127.0.0.1", other.port)
@@ -132,7 +132,7 @@ def an_erasure_and_a_move_do_not_go_on_in_another_database(db):
         places = {"users": {"store": url, "find": {"id": "id"}},
                   "visits": {"store": url, "find": {"user_id": "users.id"}}}
         path = pathlib.Path(db.data + ".json")
-        path.write_text(json.dumps({"identities": ["id"], "places": places}))
+        path.write_text(json.dumps({"version": 3, "identities": ["id"], "places": places}))
         for person, fault in (("id=1", "child.planned"), ("id=2", "subject.searching")):
             shutil.rmtree(db.data, ignore_errors=True)
             db.drover("subject", "erase", "--map", str(path), person, "--yes", fault=f"{fault}=kill", code=KILLED)
@@ -145,7 +145,7 @@ def an_erasure_and_a_move_do_not_go_on_in_another_database(db):
             db.drover("run", "1")
         assert db.rows("users", columns="id") == db.rows("visits", columns="DISTINCT user_id") == ["3"]
 
-        db.purge("visits", "id > 0", "--dest", url, "--dest-table", "old_visits", "--whole-table", batch=2,
+        db.purge("visits", "id > 0", "--dest", url, "--into", "old_visits", "--allow-all", batch=2,
                  fault="erase.after=kill", code=KILLED)
         tunnel.target = ("127.0.0.1", other.port)
         db.drover("run", "1", code=BLOCKED)

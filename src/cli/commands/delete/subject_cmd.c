@@ -31,6 +31,7 @@ static enum dr_code search(struct dr_cli *c, enum dr_subject_detail detail, json
     DR_TRY(
         dr_subject_people_given(words, dr_args_text(c->args, "people-from", nullptr), &given, err));
     DR_TRY(dr_subject_map_load(dr_args_text(c->args, "map", nullptr), &map, err));
+    DR_TRY(dr_subject_map_check_version(map, err));
     DR_TRY(dr_subject_people_read(map, given, dr_args_text(c->args, "identity", nullptr),
                                   people_out, err));
     if (detail == DR_SUBJECT_ITEMS && json_array_size(*people_out) > 1) {

@@ -247,6 +247,7 @@ static enum dr_code check_maps(struct dr_cli *c, struct dr_subject_map **map,
     for (uint32_t i = 0; i == 0 || dr_args_nth(c->args, "map", i) != nullptr; i++) {
         DR_TRY(dr_subject_map_load_whole(dr_args_nth(c->args, "map", i), &map[query.map_count++],
                                          err));
+        DR_TRY(dr_subject_map_check_version(map[i], err));
     }
     for (uint32_t i = 0; dr_args_nth(c->args, "url", i) != nullptr; i++) {
         source[i].url = dr_strdup(dr_args_nth(c->args, "url", i));
@@ -261,6 +262,7 @@ enum dr_code dr_cli_subject_review(struct dr_cli *c, int *exit_out, struct dr_er
     DR_AUTO(json) json_t *schemas = json_object();
     c->error_source = DR_AT_NOTHING;
     DR_TRY(dr_subject_map_load_whole(dr_args_text(c->args, "map", nullptr), &map, err));
+    DR_TRY(dr_subject_map_check_version(map, err));
     const struct dr_coverage_query query = {.map = &map, .map_count = 1, .schemas = schemas};
     return put_findings(c, &query, exit_out, err);
 }

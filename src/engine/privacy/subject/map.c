@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/shell.h"
 #include "base/str.h"
 #include "base/text.h"
 #include "base/words.h"
@@ -193,6 +194,36 @@ enum dr_code dr_subject_map_parse(const char *name, const char *text, struct dr_
                                   struct dr_err *err)
 {
     return parse(name, text, false, out, err);
+}
+
+/* The new file is beside the old one, since relative paths start at a map's folder. */
+static void add_convert_options(const char *path, struct dr_str *out)
+{
+    const char *ending = strrchr(path, '.');
+    const bool has_ending = ending != nullptr && dr_is_listed(ending, ".yaml .yml .json");
+    const size_t stem_bytes = has_ending ? (size_t)(ending - path) : strlen(path);
+    DR_AUTO(free) char *output = dr_asprintf("%.*s.v3.yaml", (int)stem_bytes, path);
+    dr_str_add(out, "--map ");
+    dr_shell_add_word(out, path);
+    dr_str_add(out, " --output ");
+    dr_shell_add_word(out, output);
+}
+
+enum dr_code dr_subject_map_check_version(const struct dr_subject_map *m, struct dr_err *err)
+{
+    static const char cause[] =
+        "the map lacks \"version: 3\", so it does not say what its links mean";
+    if (dr_subject_map_has_links(m)) {
+        return DR_OK;
+    }
+    if (strcmp(m->name, DR_SUBJECT_UNNAMED_MAP) == 0 || strcmp(m->name, dr_text_source("-")) == 0) {
+        return dr_fail(err, DR_INPUT,
+                       "%s; save it as a file, and run drover subject convert --map FILE", cause);
+    }
+    DR_AUTO(str) struct dr_str options = {};
+    add_convert_options(m->name, &options);
+    return dr_fail(err, DR_INPUT, "%s; replace it with the result of drover subject convert %s",
+                   cause, options.data);
 }
 
 /* ---- loading ---- */

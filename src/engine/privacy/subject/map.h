@@ -102,22 +102,22 @@ struct dr_subject_place {
     enum dr_subject_sharing sharing; /* a child has its parent's, unless it has its own */
     const char *review;              /* what a draft could not judge, or NULL */
     const json_t *people;            /* true or false; NULL: the search decides */
-    /* SQL, each a list or NULL. The first two name columns of the table's references. */
-    const json_t *owners, *mentions;
-    const json_t *not_exported; /* fields that the access report leaves out; in any store */
+    const json_t *mentions;     /* columns that only name the person in others' rows; or NULL */
+    const json_t *not_exported; /* fields that the access report leaves out; or NULL */
     bool only_limits_export;    /* a child that says nothing else */
     bool is_pending;            /* see dr_subject_map_parse */
     bool is_early;              /* an outside place that does not wait for the undo period */
-    bool only_lists_mentions;   /* a child without owners or an action of its own */
-    const json_t
-        *relations; /* {"table" (optional), "column": [NAME], "of", "references": [NAME]} */
 
-    /* Only in a map with links: */
     const struct dr_subject_link *link; /* that implies this place; NULL if it is written */
     bool is_table_rule;     /* it has no lookup, and speaks for the person's rows of its table */
     bool only_gives_values; /* a rule that does not say what happens to the rows */
     bool is_same_person;    /* its rows stand for the people as much as their own rows do */
     bool follows_source;    /* no rule speaks for its table, so it stays if its source does */
+
+    /* Only before version 3, and only for the converter: */
+    const json_t *owners;    /* columns of the table's references; or NULL */
+    const json_t *relations; /* [{"table", "column": [NAME], "of", "references": [NAME]}] or NULL */
+    bool only_lists_mentions; /* a child without owners or an action of its own */
 };
 
 /* A decision under "links". */
@@ -145,6 +145,9 @@ struct dr_subject_map {
     json_t *implied;  /* owns the masks of implied places; or NULL */
     json_t *reviewed; /* see review.h; or NULL */
     uint64_t version; /* 0 unless given */
+    /* A child gives only the values of the rows under its own root, and not those of all the
+     * person's rows in its table. No file can say this; see dr_subject_service.renew. */
+    bool keeps_values_apart;
     uint32_t identity_count, place_count, inactive_count;
     const char *identity[DR_SUBJECT_IDENTITIES_MAX];
     struct dr_subject_place **place; /* sources and roots come before those that need them */
@@ -158,6 +161,8 @@ struct dr_subject_map {
     const json_t *not_personal;
     const json_t *fail_on; /* the types of finding that `subject check` fails for; or NULL */
 };
+
+#define DR_SUBJECT_UNNAMED_MAP "map" /* the name of one that a job holds without "map_name" */
 
 /* What "fail_on" and --fail-on accept. */
 #define DR_SUBJECT_FINDING_TYPES                                                                   \
@@ -180,12 +185,15 @@ DR_MUST enum dr_code dr_subject_map_load_whole(const char *path, struct dr_subje
 void dr_subject_map_destroy(struct dr_subject_map *m); /* accepts NULL */
 DR_DEFINE_AUTO(subject_map, struct dr_subject_map *, dr_subject_map_destroy)
 
-/* Whether the map decides each link itself. An older one leaves that to the schema and its names.
- */
+/* A map without links, which is one before version 3, is only parsed to be converted. */
 static inline bool dr_subject_map_has_links(const struct dr_subject_map *m)
 {
     return m->version >= DR_SUBJECT_VERSION_OF_LINKS;
 }
+
+/* DR_INPUT for a map without links, with the command that converts it. */
+DR_MUST enum dr_code dr_subject_map_check_version(const struct dr_subject_map *m,
+                                                  struct dr_err *err);
 
 /* The map's entry for `columns` of a table in the store at `url`, or NULL. A name without a schema
  * fits the table of that name in each schema that the map does not name. */

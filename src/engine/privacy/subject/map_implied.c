@@ -149,8 +149,7 @@ static enum dr_code add_root(struct map_reader *r, const struct dr_subject_link 
     DR_TRY(add_place(r, link, table, make_name(a, "", table, ""),
                      make_name(a, "", table, link->column), out));
     struct dr_subject_place *p = *out;
-    p->follows_source =
-        (rule == nullptr || rule->only_lists_mentions) && link->meaning == DR_SUBJECT_OWNER;
+    p->follows_source = rule == nullptr && link->meaning == DR_SUBJECT_OWNER;
     if (rule != nullptr) {
         p->database = rule->database;
         p->table = rule->table;

@@ -49,10 +49,8 @@ enum dr_code map_read_outside(struct map_reader *r, const json_t *places)
         (void)dr_jr_bool(&jr, "early", false, &p->is_early);
         map_read_sharing(&jr, &p->sharing);
         DR_TRY(map_finish_object(r, &jr));
-        if (json_object_size(send) == 0 || (m->place_count == 0 && !dr_subject_map_has_links(m))) {
-            return dr_fail(r->err, DR_INPUT,
-                           "%s: an outside system needs a value under \"send\", and a map with at "
-                           "least one entry in a store",
+        if (json_object_size(send) == 0) {
+            return dr_fail(r->err, DR_INPUT, "%s: an outside system needs a value under \"send\"",
                            p->where);
         }
         DR_TRY(read_sent(r, send, p));

@@ -120,12 +120,7 @@ json_t *dr_review_scope(const struct dr_subject_map *map, const struct dr_subjec
                               has_own ? dr_or_empty(p->database) : "", json_true());
         if (p->link == nullptr && !p->only_gives_values) {
             add_place(scope, p, p->table,
-                      json_pack("{s:O*, s:O*, s:b}", "mask", p->mask, "mentions", p->mentions,
-                                "only_mentions", p->only_lists_mentions));
-        }
-        for (size_t k = 0; k < json_array_size(p->relations); k++) {
-            const char *child = dr_json_get_text(json_array_get(p->relations, k), "table");
-            add_place(scope, p, child != nullptr ? child : p->table, json_object());
+                      json_pack("{s:O*, s:O*}", "mask", p->mask, "mentions", p->mentions));
         }
     }
     add_links(scope, map, place);

@@ -18,22 +18,30 @@ enum dr_subject_detail {
     DR_SUBJECT_HOLDS, /* adds "holds": [{"store", "indirect", "selections"}], for a legal hold */
 };
 
+/* Decides which way a conversion errs where no meaning of a link says what the old map did. */
+enum dr_subject_purpose {
+    DR_SUBJECT_FOR_ERASURE, /* it deletes and masks no more than the old map */
+    DR_SUBJECT_FOR_HOLD,    /* it finds no less */
+};
+
 struct dr_subject_service {
     const struct dr_kind *kind; /* its jobs have "people", and "map" unless it is the default */
     /* Looks everywhere, also by the identifiers in the archives of `q`, which may be NULL.
-     * `people` is [{IDENTITY: VALUE}]. Only reads; blocks. *out is
+     * `people` is [{IDENTITY: VALUE}]. The map must have links. Only reads; blocks.
+     * *out is
      *   {"people": N, "found": N, "not_found": [POSITION FROM 1], "refused": [POSITION],
      *    "others": N, "warnings": [TEXT], "outside": [{"place", "party", "early", "values": N}],
      *    "places": [{"place", "child_of", "store", "engine", "database", "table", "action",
      *                "reason", "searched": BOOL, "count": N, "shared": N}]} */
     enum dr_code (*find)(struct dr_queue *q, const struct dr_subject_map *map, const json_t *people,
                          enum dr_subject_detail detail, json_t **out, struct dr_err *err);
-    /* What an older map means by each link. Reads only the catalogs; blocks. *out is
-     *   {"links": {ANY KEY: {"store", "link", "meaning", "to", "shared", "is_guessed"}},
-     *    "people": {PLACE: BOOL}, "mentions": [CHILD THAT ONLY CLEARS A MENTION],
-     *    "kept": {ANY KEY: {"root", "table", "reason"}} for tables that stay with a masked person}
-     */
-    enum dr_code (*explain)(const struct dr_subject_map *map, json_t **out, struct dr_err *err);
+    /* The JSON of a map before version 3, as one with links. An entry under "links" may also have
+     * a "comment" for the reader, which is not a key of a map. Reads only the catalogs; blocks. */
+    enum dr_code (*convert)(const struct dr_subject_map *old, json_t **out, struct dr_err *err);
+    /* Replaces a map before version 3 by its conversion, for what an earlier release has stored.
+     * Leaves any other as it is, and so does a failure. Reads only the catalogs; blocks. */
+    enum dr_code (*renew)(struct dr_subject_map **map, enum dr_subject_purpose purpose,
+                          struct dr_err *err);
     /* Whether a selection of the erasure's plan has no rows. False if it cannot be read. Blocks. */
     bool (*is_empty)(const json_t *selection);
 };

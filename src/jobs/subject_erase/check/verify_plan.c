@@ -239,10 +239,8 @@ static void add_site(struct planner *p, const struct subject_site *site, json_t 
                                                         : "";
     json_t *table = member(member(databases, database), t ? t->listed_name : place->table);
     add_kept(p, t, &site->seen.ids,
-             site->action == DR_SUBJECT_DELETE || site->is_mention || site->is_remainder
-                 ? site->held
-                 : site->count,
-             true, table);
+             site->action == DR_SUBJECT_DELETE || site->is_mention ? site->held : site->count, true,
+             table);
     add_kept(p, t, &site->avoided, site->sharing == DR_SUBJECT_SHARED_KEEP ? site->shared : 0,
              false, table);
     if (has_ids_of_people(s, site) && subject_key_of(site) != nullptr) {

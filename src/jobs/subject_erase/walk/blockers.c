@@ -2,13 +2,11 @@
 /* A row cannot be deleted while a row that stays refers to it. The row in the way may be somebody
  * else's, or its link may have no decision.
  *
- * An older map is then refused. With "links", the row is *blocked* instead: it stays as it is, and
+ * The row is then *blocked*: it stays as it is, and
  * so do the rows that way_back.c adds. All else is erased. Since the other children of a blocked
  * row cannot go with it, they get jobs of their own.
  *
  * The search's thread. */
-#include <inttypes.h>
-
 #include "jobs/subject_erase/walk/search.h"
 
 /* Whether the rows of a followed key cannot stay, because their parent is deleted. */
@@ -20,40 +18,17 @@ static bool needs_parent(const struct subject_link *l)
 
 /* ---- shared rows that go all the same ---- */
 
-struct dependents {
-    struct subject_search *search;
-    const struct dr_sql_table *table;
-    struct dr_set ids;
-};
-
-/* A place with "find" speaks only for the rows that it finds. */
-static void take_dependent(void *arg, json_t *row, const char *id, size_t bytes)
-{
-    struct dependents *d = arg;
-    for (size_t i = 0; i < d->search->map->place_count; i++) {
-        const struct subject_site *site = d->search->site[i];
-        if (site->table == d->table && dr_set_has(&site->seen.ids, id, bytes)) {
-            (void)dr_set_add(&d->ids, id, bytes);
-        }
-    }
-}
-
 struct dr_set subject_links_dependents(struct subject_search *s, const struct dr_sql_table *t)
 {
-    struct dependents found = {s, t, {}};
-    const bool is_plain = !dr_subject_map_has_links(s->map) && subject_is_plainly_deleted(s, t);
+    struct dr_set ids = {};
     for (size_t i = 0; !s->wants_items && i < s->link_count; i++) {
         const struct subject_link *l = s->link[i];
-        if (l->table != t || l->child == nullptr || l->child->is_mention) {
-            continue;
-        }
-        if (l->sharing == DR_SUBJECT_SHARED_ERASE) {
-            subject_each_referrer(s, l, subject_note_id, &found.ids);
-        } else if (is_plain && needs_parent(l)) {
-            subject_each_referrer(s, l, take_dependent, &found);
+        if (l->table == t && l->child != nullptr && !l->child->is_mention &&
+            l->sharing == DR_SUBJECT_SHARED_ERASE) {
+            subject_each_referrer(s, l, subject_note_id, &ids);
         }
     }
-    return found.ids;
+    return ids;
 }
 
 /* ---- rows in the way ---- */
@@ -76,7 +51,7 @@ struct check {
     struct subject_link *link;
     const struct dr_set *blocked; /* of the link's table */
     uint64_t rows;
-    json_t *values; /* by which those rows refer; or NULL */
+    json_t *values; /* by which those rows refer */
 };
 
 /* A row is out of the way if a site of its table deletes it, or masks the reference. One that would
@@ -95,17 +70,15 @@ static void take_referrer(void *arg, json_t *row, const char *id, size_t bytes)
             continue;
         }
         const bool goes = site->action == DR_SUBJECT_DELETE;
-        if (goes || subject_mask_releases(c->search, site, l->key)) {
+        if (goes || subject_mask_releases(site, l->key)) {
             const bool goes_with_parent = site == l->parent || site == l->parent->root;
-            l->is_in_cycle |= goes && goes_with_parent && dr_subject_map_has_links(c->search->map);
+            l->is_in_cycle |= goes && goes_with_parent;
             site->has_own_job |= l->rule == SUBJECT_GONE_BEFORE;
             return;
         }
     }
     c->rows++;
-    if (c->values != nullptr) {
-        subject_combine(c->search, row, l->key->child_column, l->key->columns.count, c->values);
-    }
+    subject_combine(c->search, row, l->key->child_column, l->key->columns.count, c->values);
 }
 
 bool subject_link_may_block(const struct subject_search *s, const struct subject_link *l)
@@ -116,11 +89,11 @@ bool subject_link_may_block(const struct subject_search *s, const struct subject
     if (l->child != nullptr) {
         return l->child->withheld->count + blocked_of(s, l->table)->count > 0 && needs_parent(l);
     }
-    return l->rule == SUBJECT_GONE_BEFORE || (l->is_unclear && subject_names_owners(s, nullptr));
+    return l->rule == SUBJECT_GONE_BEFORE;
 }
 
-/* Returns how many rows stay and refer to the link's parent. Adds their references to `values`,
- * which may be NULL. Reads them, and may set flags as take_referrer does. */
+/* Returns how many rows stay and refer to the link's parent. Adds their references to `values`.
+ * Reads them, and may set flags as take_referrer does. */
 static uint64_t find_in_the_way(struct subject_search *s, struct subject_link *l, json_t *values)
 {
     struct check c = {s, l, blocked_of(s, l->table), .values = values};
@@ -128,42 +101,6 @@ static uint64_t find_in_the_way(struct subject_search *s, struct subject_link *l
         subject_each_referrer(s, l, take_referrer, &c);
     }
     return c.rows;
-}
-
-static void refuse(struct subject_search *s, const struct subject_link *l, uint64_t rows)
-{
-    const struct dr_sql_foreign_key *k = l->key;
-    const char *column = k->child_column[k->columns.count - 1];
-    const struct dr_subject_place *pending = subject_pending_place(s, l);
-    if (pending != nullptr) {
-        subject_fail(s, DR_REFUSED,
-                     "%s: this entry is not confirmed, but its rows refer to rows of %s, which "
-                     "are deleted; answer the \"review\", and remove it",
-                     pending->where, l->parent->name);
-    } else if (l->is_unclear) {
-        subject_fail(s, DR_REFUSED,
-                     "%s: %" PRIu64
-                     " rows of %s refer to the person's %s by %s, which may be NULL; under "
-                     "\"children\", list that column in \"mentions\" if those rows stay, or in "
-                     "\"owners\" if they are the person's",
-                     l->parent->root->place->where, rows, l->table->name, l->parent->name, column);
-    } else if (l->child != nullptr) {
-        subject_fail(s, DR_REFUSED,
-                     "%s: %" PRIu64 " rows of %s also belong to somebody else, but their %s "
-                     "refers to rows of %s, which are deleted; give %s \"shared: erase\"%s%s, or "
-                     "mask %s instead",
-                     l->child->place->where, rows, l->table->name, column, l->parent->name,
-                     l->child->name, l->child->is_listed ? "" : " under \"children\"",
-                     subject_key_is_nullable(l->table, k) ? ", list that column under \"mentions\""
-                                                          : "",
-                     l->parent->name);
-    } else {
-        subject_fail(s, DR_REFUSED,
-                     "%s: rows of %s cannot be deleted, because %" PRIu64 " rows of %s would "
-                     "still refer to them by %s; change those first, %sor mask %s instead",
-                     l->parent->place->where, l->parent->name, rows, l->table->name, column,
-                     l->is_mention ? "list that column under \"owners\", " : "", l->parent->name);
-    }
 }
 
 /* ---- blocking ---- */
@@ -280,15 +217,6 @@ void subject_blockers_forget(struct subject_search *s)
 
 void subject_links_check(struct subject_search *s)
 {
-    if (dr_subject_map_has_links(s->map)) {
-        block_upwards(s);
-        give_jobs_to_children(s);
-        return;
-    }
-    for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
-        const uint64_t rows = find_in_the_way(s, s->link[i], nullptr);
-        if (rows > 0) {
-            refuse(s, s->link[i], rows);
-        }
-    }
+    block_upwards(s);
+    give_jobs_to_children(s);
 }

@@ -2,7 +2,7 @@
 /* Accounts for each row that a link ties to the person's rows, and that the walk has not taken.
  * The links come from the database as well as from the map, so one that the map lacks is counted
  * too. Such a row either stays by a decision, which s->decided_links names, or its link is *open*,
- * and the erasure is not verified. Only for a map with links. The search's thread. */
+ * and the erasure is not verified. The search's thread. */
 #include <string.h>
 
 #include "data/warning.h"
@@ -398,9 +398,6 @@ static void report_identities(struct subject_search *s, const struct subject_ide
 
 void subject_decisions_prepare(struct subject_search *s)
 {
-    if (!dr_subject_map_has_links(s->map)) {
-        return;
-    }
     each_undecided_key(s, need_key);
     for (size_t n = 0; n < s->identity_column_count; n++) {
         for (size_t i = 0; i < s->site_count; i++) {

@@ -31,7 +31,7 @@ static void add_link(struct judge *j, size_t n)
         .holder = l->table, .parent = l->parent->table, .count = l->key->columns.count};
     e.key = l->key;
     e.is_mention = l->is_mention;
-    e.is_decided = dr_subject_map_has_links(j->search->map) && !l->is_mention;
+    e.is_decided = !l->is_mention;
     if (e.is_decided && l->meaning == DR_SUBJECT_NO_MEANING) {
         e.rank = SUBJECT_RANK_MENTION; /* it may be an owner, but not against one that is decided */
     }

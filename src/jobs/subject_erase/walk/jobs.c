@@ -90,7 +90,7 @@ static const char *rule_name(const struct writer *w, const struct subject_link *
     if (l->is_in_cycle || goes_before(w, l)) {
         return "delete";
     }
-    return dr_subject_map_has_links(w->search->map) ? "gone" : "keep";
+    return "gone";
 }
 
 /* A job looks for a name with a dot in two ways, so the schema is only named if necessary. */

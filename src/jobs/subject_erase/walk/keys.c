@@ -58,12 +58,10 @@ static bool is_constant_mask(const json_t *mask)
     return text != nullptr && strchr(text, '{') == nullptr;
 }
 
-bool subject_mask_releases(const struct subject_search *s, const struct subject_site *site,
-                           const struct dr_sql_foreign_key *k)
+bool subject_mask_releases(const struct subject_site *site, const struct dr_sql_foreign_key *k)
 {
     DR_JSON_MEMBERS (name, mask, (site->is_listed ? site->place->mask : nullptr)) {
-        const bool lets_go =
-            is_null_mask(mask) || (dr_subject_map_has_links(s->map) && is_constant_mask(mask));
+        const bool lets_go = is_null_mask(mask) || is_constant_mask(mask);
         if (lets_go && subject_key_has_column(site->table, k, name)) {
             return true;
         }
@@ -110,6 +108,45 @@ bool subject_names_guests(const struct subject_search *s, const struct subject_s
     return does;
 }
 
+/* ---- names ---- */
+
+int subject_field_rank(const char *name)
+{
+    return dr_guess_is_weak_id(name) ? SUBJECT_RANK_WEAK : SUBJECT_RANK_PLAIN;
+}
+
+/* order_items belong to their order, not to their product. */
+int subject_role_rank(const struct subject_search *s, const struct subject_reference *r)
+{
+    char word[DR_GUESS_WORD_BYTES];
+    const bool is_direct = subject_is_anchor(s, r->parent);
+    bool is_named = !is_direct && r->table != r->parent &&
+                    strcasestr(r->table->listed_name,
+                               dr_guess_singular(r->parent->listed_name, word)) != nullptr;
+    for (uint32_t i = 0; i < r->key->columns.count; i++) {
+        const char *column = r->key->child_column[i];
+        if (dr_guess_is_mention(column)) {
+            return SUBJECT_RANK_WEAK;
+        }
+        is_named = is_named || (is_direct && dr_guess_is_owner(column, r->parent->listed_name));
+    }
+    return is_named ? SUBJECT_RANK_NAMED : SUBJECT_RANK_PLAIN;
+}
+
+bool subject_has_other_people(const struct dr_sql_table *t, const struct dr_sql_foreign_key *key)
+{
+    for (uint32_t i = 0; i < t->foreign_key_count; i++) {
+        const struct dr_sql_foreign_key *k = &t->foreign_key[i];
+        const char *column = k->columns.count > 0 ? k->child_column[k->columns.count - 1] : nullptr;
+        if (column != nullptr && !subject_key_has_column(t, key, column) &&
+            !dr_guess_is_mention(column) && dr_guess_contains_people(k->parent_table) &&
+            !dr_guess_contains_staff(k->parent_table)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- masks that only clear mentions ---- */
 
 bool subject_is_within(const char *field, const char *name)
@@ -147,15 +184,18 @@ static bool is_mentioning_field(const struct subject_search *s, const struct sub
         is_found = is_found || (has_field(site, &p->lookup[i], name) &&
                                 (is_called_so || p->lookup[i].source != nullptr));
     }
-    for (size_t i = 0; site->root != site && site->table != nullptr && i < s->reference_count;
-         i++) {
-        const struct subject_reference *r = &s->reference[i];
-        is_found = is_found ||
-                   (r->table == site->table && subject_key_has_column(r->table, r->key, name) &&
-                    (is_called_so || !subject_role_owns(s, r)));
+    return is_found && (is_called_so || !dr_guess_is_owner(name, people));
+}
+
+bool subject_site_may_only_mention(const struct subject_site *site)
+{
+    const struct dr_subject_place *p = site->place;
+    bool may = p->mask != nullptr && p->elements == nullptr &&
+               (p->reason == nullptr || p->mentions != nullptr) && site->wanted.count == 0;
+    DR_JSON_MEMBERS (name, mask, p->mask) {
+        may = may && is_null_mask(mask);
     }
-    return is_found && !dr_json_lists(p->owners, name) &&
-           (is_called_so || !dr_guess_is_owner(name, people));
+    return may;
 }
 
 bool subject_site_only_mentions(const struct subject_search *s, const struct subject_site *site)
@@ -164,14 +204,9 @@ bool subject_site_only_mentions(const struct subject_search *s, const struct sub
     if (p->link != nullptr && !p->is_table_rule) {
         return p->link->meaning == DR_SUBJECT_MENTION || p->link->meaning == DR_SUBJECT_NO_MEANING;
     }
-    if (dr_subject_map_has_links(s->map) && site->root != site) {
-        return false;
-    }
-    bool only_mentions = p->mask != nullptr && p->elements == nullptr &&
-                         (p->reason == nullptr || p->mentions != nullptr) &&
-                         site->wanted.count == 0 && json_array_size(p->owners) == 0;
+    bool only_mentions = site->root == site && subject_site_may_only_mention(site);
     DR_JSON_MEMBERS (name, mask, p->mask) {
-        only_mentions = only_mentions && is_null_mask(mask) && is_mentioning_field(s, site, name);
+        only_mentions = only_mentions && is_mentioning_field(s, site, name);
     }
     for (uint32_t i = 0; only_mentions && i < p->lookup_count; i++) {
         only_mentions = false;

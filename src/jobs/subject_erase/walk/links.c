@@ -6,8 +6,7 @@
  *     mention               they lose the reference
  *     unrelated, none       nothing, so they keep their parent if it is to be deleted
  *
- * The meaning is the map's decision, or for an older map the guess of old_roles.c. Reads nothing.
- */
+ * The meaning is the map's decision. Reads nothing. */
 #include <string.h>
 
 #include "base/array.h"
@@ -16,26 +15,22 @@
 
 /* ---- the site of a link's rows ---- */
 
-/* A place that a link implies speaks only for what it finds. A child that only lists mentions says
- * nothing about the rows that a staying parent owns. */
-bool subject_speaks_for(const struct subject_site *site, const struct subject_link *l)
+/* Whether the site's place says what happens to the link's rows. A place that a link implies speaks
+ * only for what it finds. */
+static bool speaks_for(const struct subject_site *site, const struct subject_link *l)
 {
     const struct dr_subject_place *p = site->place;
     if (site->table != l->table || p->only_gives_values) {
         return false;
     }
-    if (p->link != nullptr) {
-        return site == l->parent->root;
-    }
-    return l->parent->action == DR_SUBJECT_DELETE || !p->only_lists_mentions ||
-           site->wanted.count > 0;
+    return p->link == nullptr || site == l->parent->root;
 }
 
 static struct subject_site *find_listed(const struct subject_search *s,
                                         const struct subject_link *l)
 {
     for (size_t i = 0; i < s->map->place_count; i++) {
-        if (subject_speaks_for(s->site[i], l) && s->site[i]->root == l->parent->root) {
+        if (speaks_for(s->site[i], l) && s->site[i]->root == l->parent->root) {
             return s->site[i];
         }
     }
@@ -58,12 +53,11 @@ bool subject_is_looked_up(const struct subject_search *s, const struct subject_l
     return false;
 }
 
-/* With "links", a place with "find" speaks only for the rows that it finds. */
+/* A place with "find" speaks only for the rows that it finds. */
 static bool finds_other_rows(const struct subject_search *s, const struct subject_site *site,
                              const struct subject_link *l)
 {
-    return l->decision != nullptr && site->root == site && !subject_is_anchor(s, l->table) &&
-           !subject_is_looked_up(s, l);
+    return site->root == site && !subject_is_anchor(s, l->table) && !subject_is_looked_up(s, l);
 }
 
 /* The place under another root that says what happens to the table's rows, if they must not simply
@@ -75,8 +69,8 @@ static const struct subject_site *find_elsewhere(const struct subject_search *s,
     const struct subject_site *deleting = nullptr;
     for (size_t i = 0; i < s->map->place_count; i++) {
         const struct subject_site *site = s->site[i];
-        if (!subject_speaks_for(site, l) || site->is_mention || finds_other_rows(s, site, l) ||
-            (l->decision != nullptr && site->place->elements != nullptr)) {
+        if (!speaks_for(site, l) || site->is_mention || finds_other_rows(s, site, l) ||
+            site->place->elements != nullptr) {
             continue;
         }
         if (site->action != DR_SUBJECT_DELETE) {
@@ -106,22 +100,6 @@ static bool lacks_rule(const struct subject_search *s, const struct subject_link
     return has_doubt;
 }
 
-/* A decision for a table also counts where another place reaches it. */
-static enum dr_subject_sharing sharing_of(const struct subject_search *s,
-                                          const struct subject_link *l)
-{
-    if (l->decision != nullptr && !s->takes_shared) {
-        return DR_SUBJECT_UNDECIDED; /* see apply_sharing */
-    }
-    for (size_t i = 0; i < s->map->place_count; i++) {
-        if (s->site[i]->table == l->table && s->site[i]->sharing != DR_SUBJECT_UNDECIDED) {
-            return s->site[i]->sharing;
-        }
-    }
-    return l->parent->sharing != DR_SUBJECT_SHARED_KEEP ? l->parent->sharing
-                                                        : l->parent->root->place->sharing;
-}
-
 static const char *reason_to_stay(struct subject_search *s, const struct subject_site *parent)
 {
     if (parent->reason != nullptr) {
@@ -141,7 +119,10 @@ struct subject_site *subject_add_child(struct subject_search *s, const struct su
         site->table = l->table;
         site->name = subject_shown_name(s, parent->root, l->table);
         site->action = is_deleted ? DR_SUBJECT_DELETE : DR_SUBJECT_KEEP;
-        site->sharing = is_deleted || s->takes_shared ? sharing_of(s, l) : DR_SUBJECT_SHARED_KEEP;
+        site->sharing = is_deleted ? DR_SUBJECT_UNDECIDED : DR_SUBJECT_SHARED_KEEP;
+        if (s->takes_shared) {
+            site->sharing = DR_SUBJECT_SHARED_ERASE;
+        }
         site->reason = is_deleted ? nullptr : reason_to_stay(s, parent);
     }
     return site;
@@ -176,12 +157,11 @@ static struct subject_site *find_repeated(struct subject_search *s, const struct
     return subject_repeat_site(s, l, entry);
 }
 
-/* The lines of an invoice that stays, stay with it. But with "links", what a person owns goes even
+/* The lines of an invoice that stays, stay with it. But what a person owns goes even
  * if their own row is only masked. */
 static bool goes_by_default(const struct subject_search *s, const struct subject_link *l)
 {
-    return l->parent->action == DR_SUBJECT_DELETE ||
-           (l->decision != nullptr && subject_is_anchor(s, l->parent->table));
+    return l->parent->action == DR_SUBJECT_DELETE || subject_is_anchor(s, l->parent->table);
 }
 
 /* Adds the site if it is missing. */
@@ -190,8 +170,7 @@ static struct subject_site *find_unlisted(struct subject_search *s, const struct
     const bool is_deleted = goes_by_default(s, l);
     for (size_t i = s->map->place_count; i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
-        const bool is_unlisted = l->decision != nullptr ? !site->is_listed : !site->is_remainder;
-        if (is_unlisted && site->table == l->table && site->root == l->parent->root &&
+        if (!site->is_listed && site->table == l->table && site->root == l->parent->root &&
             (site->action == DR_SUBJECT_DELETE) == is_deleted) {
             return s->site[i];
         }
@@ -201,20 +180,18 @@ static struct subject_site *find_unlisted(struct subject_search *s, const struct
 
 /* ---- the meanings ---- */
 
-static const char *advise_release(const struct subject_search *s, const struct subject_link *l)
+static const char *advise_release(const struct subject_link *l)
 {
     if (subject_key_is_nullable(l->table, l->key)) {
         return "mask that column with null, or ";
     }
-    return dr_subject_map_has_links(s->map)
-               ? "mask that column with the id of a placeholder, as in {text: \"0\"}, or "
-               : "";
+    return "mask that column with the id of a placeholder, as in {text: \"0\"}, or ";
 }
 
 /* Rows that stay can only lose their parent if a mask takes the reference away first. A place that
  * finds its rows in another way may have none of this link's; blockers.c asks the rows. Sets
  * l->rule and the `is_releasing` of such sites. DR_REFUSED if the link's rows stay and no mask does
- * that. */
+ * that, except for a hold, which deletes nothing. */
 static void release(struct subject_search *s, struct subject_link *l)
 {
     const struct subject_site *staying = l->child;
@@ -223,17 +200,17 @@ static void release(struct subject_search *s, struct subject_link *l)
     for (size_t i = 0; i < s->map->place_count; i++) {
         struct subject_site *site = s->site[i];
         if (site->table == l->table && (l->child == nullptr || l->child == site)) {
-            const bool is_releasing = subject_mask_releases(s, site, l->key);
+            const bool is_releasing = subject_mask_releases(site, l->key);
             site->is_releasing = site->is_releasing || is_releasing;
             is_possible = is_possible || is_releasing || site->action == DR_SUBJECT_DELETE;
         }
     }
-    if (!is_possible && staying != nullptr) {
+    if (!is_possible && staying != nullptr && !s->takes_shared) {
         subject_fail(s, DR_REFUSED,
                      "%s: its rows stay, but their column %s refers to rows of %s, which are "
                      "deleted; %smask %s instead of deleting it",
                      staying->place->where, l->key->child_column[0], l->parent->name,
-                     advise_release(s, l), l->parent->name);
+                     advise_release(l), l->parent->name);
     }
 }
 
@@ -247,7 +224,7 @@ static void follow_owner(struct subject_search *s, struct subject_link *l,
         l->child = listed;
     } else if (elsewhere == nullptr) {
         l->child = find_unlisted(s, l);
-    } else if (l->decision != nullptr && !subject_is_looked_up(s, l)) {
+    } else if (!subject_is_looked_up(s, l)) {
         l->child = find_repeated(s, l, elsewhere);
     } else {
         l->is_deferred = true;
@@ -318,7 +295,7 @@ static void add_clearing_site(struct subject_search *s, struct subject_link *l)
 static void clear_mention(struct subject_search *s, struct subject_link *l)
 {
     const bool is_nullable = subject_key_is_nullable(l->table, l->key);
-    const bool names_masked_person = l->decision != nullptr && !l->decision->goes_up &&
+    const bool names_masked_person = !l->decision->goes_up &&
                                      l->parent->action == DR_SUBJECT_MASK &&
                                      subject_is_anchor(s, l->parent->table);
     if (names_masked_person && is_nullable && !l->is_repeated) {
@@ -340,12 +317,8 @@ static enum subject_rule rule_of_undeclared(const struct dr_sql_foreign_key *k)
     return k->on_delete == DR_SQL_SET_NULL ? SUBJECT_SET_NULL : SUBJECT_GONE_BEFORE;
 }
 
-static enum dr_subject_meaning find_meaning(struct subject_search *s, struct subject_link *l,
-                                            const struct subject_site *listed)
+static enum dr_subject_meaning find_meaning(const struct subject_search *s, struct subject_link *l)
 {
-    if (!dr_subject_map_has_links(s->map)) {
-        return subject_old_meaning(s, l, listed);
-    }
     if (l->decision == nullptr) {
         return DR_SUBJECT_NO_MEANING;
     }
@@ -367,10 +340,10 @@ static void decide(struct subject_search *s, struct subject_link *l)
 {
     const bool is_deleted = l->parent->action == DR_SUBJECT_DELETE;
     struct subject_site *listed = find_listed(s, l);
-    if (l->decision != nullptr && listed != nullptr && listed->is_mention) {
+    if (listed != nullptr && listed->is_mention) {
         listed = nullptr;
     }
-    l->meaning = find_meaning(s, l, listed);
+    l->meaning = find_meaning(s, l);
     if (l->meaning == DR_SUBJECT_NO_MEANING) {
         l->rule = is_deleted ? SUBJECT_GONE_BEFORE : SUBJECT_AS_DECLARED;
     } else if (l->meaning == DR_SUBJECT_UNRELATED) {
@@ -378,12 +351,10 @@ static void decide(struct subject_search *s, struct subject_link *l)
         l->rule = blocks ? SUBJECT_GONE_BEFORE : SUBJECT_AS_DECLARED;
     } else if (!goes_down(l->meaning, l->decision)) {
         clear_mention(s, l);
-    } else if (l->parent->is_remainder) {
-        l->is_deferred = true;
     } else {
         follow_owner(s, l, listed);
     }
-    if (l->decision != nullptr && l->child != nullptr) {
+    if (l->child != nullptr) {
         apply_sharing(s, l);
     }
     if (!l->is_declared && is_deleted && l->rule == SUBJECT_AS_DECLARED) {
@@ -393,9 +364,6 @@ static void decide(struct subject_search *s, struct subject_link *l)
 
 bool subject_reference_owns(const struct subject_search *s, const struct subject_reference *r)
 {
-    if (!dr_subject_map_has_links(s->map)) {
-        return subject_role_owns(s, r);
-    }
     return r->decision != nullptr && goes_down(r->decision->meaning, r->decision);
 }
 
@@ -412,7 +380,9 @@ static bool is_same_key(const struct subject_link *a, const struct subject_link 
     return is_same;
 }
 
-void subject_add_links(struct subject_search *s, struct subject_site *site)
+/* Appends the links from a site to s->link, decides them, and sets `has_links`. May add sites for
+ * their rows, and change `has_own_job`, `is_releasing` and `sharing` of others. */
+static void add_links(struct subject_search *s, struct subject_site *site)
 {
     for (size_t i = 0; subject_ok(s) && !site->is_mention && i < s->reference_count; i++) {
         const struct subject_reference *r = &s->reference[i];
@@ -474,10 +444,10 @@ static void follow_root(struct subject_search *s, struct subject_site *root)
     if (root->place->follows_source) {
         follow_source(s, root);
     }
-    subject_add_links(s, root);
+    add_links(s, root);
     for (size_t i = first; subject_ok(s) && i < s->link_count; i++) {
         if (s->link[i]->child != nullptr && !s->link[i]->child->has_links) {
-            subject_add_links(s, s->link[i]->child);
+            add_links(s, s->link[i]->child);
         }
     }
 }
@@ -505,11 +475,11 @@ static void choose_read(struct subject_search *s)
     for (size_t i = 0; i < s->site_count; i++) {
         struct subject_site *site = s->site[i];
         site->is_related = site->has_links;
-        site->is_read = site->table != nullptr &&
-                        (!s->is_erasing || s->has_holds || site->root == site ||
-                         site->has_own_job || site->action != DR_SUBJECT_DELETE ||
-                         site->wanted.count > 0 || has_several_owners(s, site->table));
-        site->is_read |= site->has_links && dr_subject_map_has_links(s->map);
+        site->is_read =
+            site->table != nullptr &&
+            (!s->is_erasing || s->has_holds || site->root == site || site->has_own_job ||
+             site->has_links || site->action != DR_SUBJECT_DELETE || site->wanted.count > 0 ||
+             has_several_owners(s, site->table));
         for (size_t k = 0; site->table != nullptr && k < s->site_count; k++) {
             site->is_read = site->is_read || (k != i && s->site[k]->table == site->table);
         }
@@ -525,8 +495,7 @@ static void choose_read(struct subject_search *s)
         for (size_t i = 0; i < s->link_count; i++) {
             const struct subject_link *l = s->link[i];
             if (!l->parent->is_read &&
-                (l->child != nullptr ? l->child->is_read
-                                     : l->rule == SUBJECT_GONE_BEFORE || l->is_unclear)) {
+                (l->child != nullptr ? l->child->is_read : l->rule == SUBJECT_GONE_BEFORE)) {
                 has_changed = l->parent->is_read = true;
             }
         }
@@ -564,39 +533,8 @@ static void check_rule(struct subject_search *s, struct subject_site *site)
     }
 }
 
-/* A listed child that nothing owns has no rows. That is a mistake only if no key leads to it. */
-static void check_reached(struct subject_search *s, const struct subject_site *site)
-{
-    bool is_reached = false;
-    for (size_t i = 0; i < s->reference_count; i++) {
-        for (size_t k = 0; s->reference[i].table == site->table && k < s->site_count; k++) {
-            is_reached = is_reached || (s->site[k] != site && s->site[k]->root == site->root &&
-                                        s->site[k]->table == s->reference[i].parent);
-        }
-    }
-    for (size_t i = 0; i < s->link_count; i++) {
-        const struct subject_site *child = s->link[i]->child;
-        if ((child != nullptr && child->place == site->place) ||
-            subject_pending_place(s, s->link[i]) != nullptr) {
-            return;
-        }
-    }
-    if (!is_reached) {
-        subject_fail(s, DR_INPUT,
-                     "%s: no identity reaches this entry, because no foreign key leads to it "
-                     "from %s; give it \"find\" or \"relations\"",
-                     site->place->where, site->root->name);
-    } else if (site->place->mentions == nullptr && site->place->owners == nullptr) {
-        dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
-                "%s: no foreign key makes its rows the person's; say which does "
-                "under \"owners\"",
-                site->name);
-    }
-}
-
 void subject_links_follow(struct subject_search *s)
 {
-    const bool has_links = dr_subject_map_has_links(s->map);
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
         s->site[i]->is_mention = subject_site_only_mentions(s, s->site[i]);
     }
@@ -606,23 +544,15 @@ void subject_links_follow(struct subject_search *s)
             follow_root(s, site);
         }
     }
-    if (!has_links) {
-        subject_follow_deferred(s);
-    }
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
-        if (s->site[i]->root != s->site[i] && has_links) {
+        if (s->site[i]->root != s->site[i]) {
             check_rule(s, s->site[i]);
-        } else if (s->site[i]->root != s->site[i]) {
-            check_reached(s, s->site[i]);
         }
-    }
-    for (size_t i = 0; subject_ok(s) && !has_links && i < s->link_count; i++) {
-        subject_doubt_role(s, s->link[i]);
     }
     for (size_t i = 0; subject_ok(s) && i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
-        if (site->table != nullptr && site->table->may_hide_rows && !site->is_remainder &&
-            !site->is_unreached && !dr_json_get_flag(site->place->option, "allow_row_security")) {
+        if (site->table != nullptr && site->table->may_hide_rows && !site->is_unreached &&
+            !dr_json_get_flag(site->place->option, "allow_row_security")) {
             subject_fail(s, DR_REFUSED,
                          "%s: row security may hide the person's rows of %s from this login; use "
                          "another, or set allow_row_security under \"options\"",

@@ -16,7 +16,7 @@
 /* Whether `other` has the same items as `site`, and must leave out what that leaves out. */
 static bool follows_withholding(const struct subject_site *other, const struct subject_site *site)
 {
-    if (site->is_remainder || holder_of(other) != holder_of(site)) {
+    if (holder_of(other) != holder_of(site)) {
         return false;
     }
     const bool takes_whole_items = !other->is_mention && other->place->elements == nullptr;
@@ -219,7 +219,7 @@ static void judge_lookup(struct judge *j, const struct subject_site *site, const
         const size_t n = strtoul(name, nullptr, 10);
         size_t bytes = 0;
         const char *id = dr_set_key(&site->seen.ids, n, &bytes);
-        if (dr_subject_map_has_links(s->map) && is_dependent(j, site, id, bytes)) {
+        if (is_dependent(j, site, id, bytes)) {
             continue;
         }
         /* A value that the people have too loses against an equally near field of theirs. */
@@ -275,8 +275,7 @@ static bool finds_people(const struct subject_site *site)
 static bool is_second_person(const struct subject_search *s, const struct subject_site *site,
                              const char *id, size_t bytes)
 {
-    if (!dr_subject_map_has_links(s->map) || site->table == nullptr ||
-        !subject_is_anchor(s, site->table)) {
+    if (site->table == nullptr || !subject_is_anchor(s, site->table)) {
         return false;
     }
     for (size_t i = 0; i < s->map->place_count; i++) {
@@ -289,11 +288,11 @@ static bool is_second_person(const struct subject_search *s, const struct subjec
     return true;
 }
 
-/* With links, a place's "shared: erase" is only for the rows that it finds itself. */
+/* A place's "shared: erase" is only for the rows that it finds itself. */
 static enum dr_subject_sharing sharing_of_row(const struct subject_search *s,
                                               const struct subject_site *site, bool is_looked_up)
 {
-    const bool is_for_link = dr_subject_map_has_links(s->map) && !is_looked_up && !s->takes_shared;
+    const bool is_for_link = !is_looked_up && !s->takes_shared;
     if (is_for_link && site->sharing == DR_SUBJECT_SHARED_ERASE) {
         return DR_SUBJECT_SHARED_KEEP;
     }
@@ -415,20 +414,7 @@ static bool may_share_parent(const struct judge *j, const struct subject_link *l
     return (l->child == nullptr || l->child->is_read) && is_referred_to(j, parent);
 }
 
-/* An older map cannot say that a row is the person's own profile, which others merely follow. */
-static bool may_be_own_profile(const struct subject_search *s, const struct subject_link *l)
-{
-    const struct dr_subject_place *source = l->parent->place->lookup[0].source;
-    if (dr_subject_map_has_links(s->map) || source == nullptr ||
-        !s->site[source->index]->is_person) {
-        return false;
-    }
-    const bool stays_if_shared =
-        l->parent->sharing == DR_SUBJECT_SHARED_KEEP && l->parent->action != DR_SUBJECT_KEEP;
-    return stays_if_shared && l->child != nullptr && !subject_is_anchor(s, l->table);
-}
-
-/* Withholds the parent's rows that others refer to by the link. May set its `may_keep_own`. */
+/* Withholds the parent's rows that others refer to by the link. */
 static void judge_link(struct judge *j, const struct subject_link *l)
 {
     DR_AUTO(set) struct dr_set ids = subject_find_referred(j->search, l);
@@ -436,7 +422,6 @@ static void judge_link(struct judge *j, const struct subject_link *l)
         const char *id = dr_set_key(&ids, n, &bytes);
         withhold(j, l->parent, id, bytes);
     }
-    l->parent->may_keep_own |= ids.count > 0 && may_be_own_profile(j->search, l);
 }
 
 /* ---- counting ---- */

@@ -229,7 +229,7 @@ static void add_link(struct recorder *r, const struct subject_link *l)
         place->names_owner = true;
         place->needs_parent = l->is_declared && !l->is_mention && is_deleted;
     }
-    if (l->decision != nullptr && l->child != nullptr) {
+    if (l->child != nullptr) {
         place->erases_shared = l->sharing == DR_SUBJECT_SHARED_ERASE && !s->wants_items;
         place->keeps_shared &= l->sharing == DR_SUBJECT_SHARED_KEEP;
         add_gatherers(r, l->child, *place);
@@ -240,13 +240,7 @@ static void add_links(struct recorder *r)
 {
     struct subject_search *s = r->search;
     for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
-        struct subject_link l = *s->link[i];
-        if (l.child != nullptr && l.child->is_remainder && !s->wants_items) {
-            l.child = nullptr; /* it must not keep archived rows that another place erases */
-        }
-        if (l.child != nullptr || !l.parent->is_remainder) {
-            add_link(r, &l);
-        }
+        add_link(r, s->link[i]);
     }
 }
 

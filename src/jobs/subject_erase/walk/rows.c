@@ -178,7 +178,7 @@ static bool is_exact(struct query *q, const json_t *row)
 /* Appends the row to `gathered` of each place that speaks for its table. */
 static void gather(struct subject_search *s, const struct subject_site *site, json_t *row)
 {
-    if (!dr_subject_map_has_links(s->map) || site->is_mention) {
+    if (site->is_mention) {
         return;
     }
     for (size_t i = 0; i < s->map->place_count; i++) {

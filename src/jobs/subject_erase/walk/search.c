@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Goes through the places of a map in their order, and reports what it has found. */
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -177,19 +178,6 @@ struct subject_site *subject_site_add(struct subject_search *s, const struct dr_
     return site;
 }
 
-static bool is_counted(const struct subject_search *s, const struct dr_sql_table *t, const void *id,
-                       size_t bytes)
-{
-    for (size_t i = 0; i < s->site_count; i++) {
-        const struct subject_site *site = s->site[i];
-        if (site->table == t && !site->is_mention &&
-            (dr_set_has(&site->seen.ids, id, bytes) || dr_set_has(&site->avoided, id, bytes))) {
-            return true;
-        }
-    }
-    return false;
-}
-
 bool subject_site_see(struct subject_search *s, struct subject_site *site, const void *id,
                       size_t bytes, json_t *row)
 {
@@ -200,9 +188,6 @@ bool subject_site_see(struct subject_search *s, struct subject_site *site, const
     }
     if (dr_set_has(&site->seen.ids, id, bytes)) {
         *dr_set_put(&site->seen.ids, id, bytes) |= site->is_looking_up;
-        return false;
-    }
-    if (site->is_remainder && is_counted(s, site->table, id, bytes)) {
         return false;
     }
     if (is_withheld) {
@@ -314,15 +299,13 @@ static void add_place(struct subject_search *s, const struct dr_subject_place *p
     }
 }
 
-static const char *advise_on_shared(const struct subject_search *s, const struct subject_site *site)
+static const char *advise_on_shared(const struct subject_site *site)
 {
     if (site->table == nullptr) {
         return site->action == DR_SUBJECT_MASK ? ", or \"elements\" to mask a part of an array"
                                                : "";
     }
-    return dr_subject_map_has_links(s->map)
-               ? ", or make the link to the other person a mention"
-               : ", or list a column that only names the other person under \"mentions\"";
+    return ", or make the link to the other person a mention";
 }
 
 /* Warns of gaps in the search. Unsearchable paths also enter the certificate's "not_searched". */
@@ -335,12 +318,6 @@ static void warn_about(struct subject_search *s, const struct subject_site *site
                                                   "searched; create a payload index on that path",
                                                   dr_nouns_of(site->place->url)->items,
                                                   dr_set_key(site->blind_paths, i, nullptr)));
-    }
-    if (site->may_keep_own) {
-        subject_record_unsearched(s, site, subject_record_table(s, site),
-                                  "a row stays as shared only because other people's rows refer "
-                                  "to it; if it is the person's own, run drover subject convert "
-                                  "and give its link the meaning same_person");
     }
     if (site->near_misses > 0) {
         dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
@@ -359,10 +336,10 @@ static void warn_about(struct subject_search *s, const struct subject_site *site
                 "%s was not searched%s, because it needs another identity", site->name,
                 site->is_searched ? " in full" : "");
     }
-    /* With "links", decisions.c names the link that leads to a child's shared rows. */
+    /* decisions.c names the link that leads to a child's shared rows. */
     const struct dr_subject_link *link = site->place->link;
-    const bool is_named_by_link = (dr_subject_map_has_links(s->map) && site->root != site) ||
-                                  (link != nullptr && link->meaning == DR_SUBJECT_OWNER);
+    const bool is_named_by_link =
+        site->root != site || (link != nullptr && link->meaning == DR_SUBJECT_OWNER);
     const bool is_undecided =
         site->shared > 0 && site->sharing == DR_SUBJECT_UNDECIDED && !is_named_by_link;
     if (is_undecided && link != nullptr) {
@@ -374,31 +351,17 @@ static void warn_about(struct subject_search *s, const struct subject_site *site
         dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
                 "%s: items that are left out, because they also belong to "
                 "somebody else: %" PRIu64 "; give %s \"shared: keep\" or "
-                "\"shared: erase\"%s%s",
-                site->name, site->shared, site->is_listed ? site->place->name : site->name,
-                site->is_listed ? "" : " under \"children\"", advise_on_shared(s, site));
-    }
-    if (site->is_listed && site->place->review != nullptr) {
-        dr_warn(s->warnings, DR_WARN_AMBIGUOUS_INPUT, "%s needs a review: %s", site->name,
-                site->place->review);
+                "\"shared: erase\"%s",
+                site->name, site->shared, site->place->name, advise_on_shared(site));
     }
 }
 
 /* ---- passes ---- */
 
-static void enable_remainders(struct subject_search *s, bool is_read)
-{
-    for (size_t i = 0; i < s->site_count; i++) {
-        if (s->site[i]->is_remainder) {
-            s->site[i]->is_read = is_read;
-        }
-    }
-}
-
-/* In a map with links, a child gives the values of the person's rows under every root. */
+/* A child gives the values of the person's rows under every root. */
 static void begin_gathering(struct subject_search *s)
 {
-    for (size_t i = 0; dr_subject_map_has_links(s->map) && i < s->map->place_count; i++) {
+    for (size_t i = 0; !s->map->keeps_values_apart && i < s->map->place_count; i++) {
         struct subject_site *site = s->site[i];
         if (site->root != site && site->wanted.count > 0 && site->gathered == nullptr) {
             site->gathered = json_array();
@@ -457,7 +420,6 @@ static void forget_shared_values(struct subject_search *s, bool is_new_pass)
 
 static void read_places(struct subject_search *s)
 {
-    enable_remainders(s, false);
     begin_gathering(s);
     (void)json_object_clear(s->usable);
     for (const struct subject_site *first = s->site[0]; subject_ok(s) && first != nullptr;
@@ -469,21 +431,6 @@ static void read_places(struct subject_search *s)
             }
         }
     }
-    enable_remainders(s, true);
-}
-
-/* They are read when all else is judged, so they cannot change what is erased. Returns whether they
- * have rows. Adds those to their sites. */
-static bool read_remainders(struct subject_search *s)
-{
-    bool has_rows = false;
-    for (size_t i = 0; subject_ok(s) && i < s->site_count; i++) {
-        if (s->site[i]->is_remainder) {
-            subject_rows_follow(s, s->site[i]->root);
-            has_rows |= s->site[i]->count > 0;
-        }
-    }
-    return has_rows;
 }
 
 static void forget_pass(struct subject_search *s)
@@ -525,9 +472,8 @@ static void count_shared(const struct subject_search *s, struct subject_site *si
 static void run_passes(struct subject_search *s)
 {
     read_places(s);
-    while (subject_ok(s) &&
-           (subject_claim_third_parties(s) || subject_owners_judge(s) ||
-            (read_remainders(s) && subject_owners_judge(s)) || subject_identities_learn(s))) {
+    while (subject_ok(s) && (subject_claim_third_parties(s) || subject_owners_judge(s) ||
+                             subject_identities_learn(s))) {
         forget_pass(s);
         read_places(s);
     }
@@ -535,14 +481,9 @@ static void run_passes(struct subject_search *s)
         count_shared(s, s->site[i]);
         warn_about(s, s->site[i]);
     }
-    if (dr_subject_map_has_links(s->map)) {
-        subject_decisions_report(s);
-    } else {
-        subject_links_report_missed(s);
-    }
+    subject_decisions_report(s);
     subject_omit(s);
-    const bool shows_blocked =
-        dr_subject_map_has_links(s->map) && !s->wants_items && !s->takes_shared;
+    const bool shows_blocked = !s->wants_items && !s->takes_shared;
     if (s->is_erasing || shows_blocked) {
         subject_links_check(s);
     }
@@ -553,7 +494,7 @@ static void run_passes(struct subject_search *s)
     subject_outside_collect(s);
 }
 
-void subject_search_run(struct subject_search *s)
+void subject_search_begin(struct subject_search *s)
 {
     s->arena = dr_arena_create(BLOCK_BYTES);
     s->warnings = dr_warnings_create(s->arena);
@@ -583,10 +524,25 @@ void subject_search_run(struct subject_search *s)
             want_values(s, &s->map->outside[i].lookup[k]);
         }
     }
+}
+
+void subject_search_prepare(struct subject_search *s)
+{
+    assert(dr_subject_map_has_links(s->map));
+    subject_search_begin(s);
     dr_sqldb_catalog_begin();
-    subject_tables_describe(s);
+    subject_tables_describe_places(s);
+    subject_tables_list_references(s, subject_reference_owns);
     dr_sqldb_catalog_end();
     subject_links_follow(s);
+}
+
+void subject_search_run(struct subject_search *s)
+{
+    subject_search_prepare(s);
+    if (s->site_count == 0) { /* it has failed before its first place */
+        return;
+    }
     subject_decisions_prepare(s);
     subject_traces_choose(s);
     subject_names_choose(s);
@@ -699,8 +655,7 @@ json_t *subject_search_json(const struct subject_search *s)
     json_t *missing = json_array();
     for (size_t i = 0; i < s->map->place_count; i++) {
         for (size_t k = i; s->site[i]->root == s->site[i] && k < s->site_count; k++) {
-            if (s->site[k]->root == s->site[i] && !s->site[k]->is_unreached &&
-                (!s->site[k]->is_remainder || s->site[k]->count > 0)) {
+            if (s->site[k]->root == s->site[i] && !s->site[k]->is_unreached) {
                 dr_json_push(&places, site_json(s, s->site[k]));
             }
         }
@@ -724,11 +679,9 @@ json_t *subject_search_json(const struct subject_search *s)
                   (json_int_t)(people - json_array_size(missing) - json_array_size(s->refused)),
                   "not_found", missing, "refused", s->refused, "others", (json_int_t)s->others,
                   "warnings", dr_warnings_to_texts(s->warnings), "places", places);
-    if (dr_subject_map_has_links(s->map)) {
-        dr_json_put(&found, "links", json_incref(s->decided_links));
-        dr_json_put(&found, "open_links", json_incref(s->open_links));
-        dr_json_put(&found, "unused_identities", json_incref(s->unused_identities));
-    }
+    dr_json_put(&found, "links", json_incref(s->decided_links));
+    dr_json_put(&found, "open_links", json_incref(s->open_links));
+    dr_json_put(&found, "unused_identities", json_incref(s->unused_identities));
     DR_JSON_EACH (row, s->outside) {
         (void)json_array_append_new(
             subject_member(found, "outside", json_array),

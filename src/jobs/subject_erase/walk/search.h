@@ -47,7 +47,6 @@ struct subject_site {
     size_t index;
     const char *name;
     bool is_listed;
-    bool is_remainder; /* it keeps the person's rows that no other site of its table has */
     enum dr_subject_action action;
     enum dr_subject_sharing sharing; /* items that the map keeps need no other decision */
     const char *reason;
@@ -74,7 +73,7 @@ struct subject_site {
     struct dr_set *withheld;    /* ids that all passes leave out; stand-ins add to it too */
     struct dr_set avoided;      /* ids that this pass has left out */
     json_t *rows;               /* the items that were read, as far as they are needed */
-    json_t *gathered; /* a child in a map with links: the rows of all sites of its table; or NULL */
+    json_t *gathered;           /* a child: the rows of all sites of its table; or NULL */
     size_t sources_read;        /* a root: how many items its sources had when it was read */
     json_t *keys;               /* their keys, as a job lists them */
     json_t *items;              /* the whole items, for an export */
@@ -94,7 +93,6 @@ struct subject_site {
     bool is_person;        /* each of its items is one person, whom an identity names */
     bool is_mention;       /* its items are other people's; its mask only clears references */
     bool is_partial;       /* a lookup was left out, because a person lacks its identity */
-    bool may_keep_own;     /* an older map keeps a row as shared that only the person stands for */
     bool is_unreached;     /* a rule that no link leads to under its root; results leave it out */
     bool is_under_blocked; /* it has a job only because rows of its parents are blocked */
     uint64_t blocked;      /* rows that stay, although they are the people's; see blockers.c */
@@ -115,12 +113,12 @@ enum subject_rule {
                           */
 };
 
-/* A foreign key, or a relation of the map. */
+/* A foreign key, or a link of the map with "to". */
 struct subject_reference {
     const struct dr_sql_table *parent, *table;
     const struct dr_sql_foreign_key *key;
     bool is_declared;
-    const struct dr_subject_link *decision; /* in a map with links; or NULL */
+    const struct dr_subject_link *decision; /* or NULL */
 };
 
 /* A reference from the rows of a site. */
@@ -131,14 +129,13 @@ struct subject_link {
     const struct dr_sql_foreign_key *key;
     bool is_declared;
     const struct dr_subject_link *decision; /* as in its reference */
-    enum dr_subject_meaning meaning;        /* by the decision, or else by old_roles.c */
+    enum dr_subject_meaning meaning;        /* by the decision, unless that cannot be followed */
     enum dr_subject_sharing sharing;        /* by the decision, or else by its table's place */
     enum subject_rule rule;
     bool lacks_rule;        /* an owner, but the only place of its table is about other rows */
     bool is_in_cycle;       /* its rows must go before their parents, but one job takes both */
     bool is_mention;        /* it only names the parent in somebody else's row; `child` is NULL */
-    bool is_unclear;        /* a guessed mention; once it has rows, a map with owners must decide */
-    bool is_deferred;       /* an owner, but its table is listed outside the parent's root */
+    bool is_deferred;       /* an owner, whose rows a place finds by itself */
     bool is_repeated;       /* another partition of the table has the same key */
     size_t followed;        /* rows of the parent */
     struct dr_set personal; /* of a mention: the columns that seem to describe the person */
@@ -229,6 +226,11 @@ static inline bool subject_have(struct subject_search *s, bool is_there)
 
 /* ---- search.c ---- */
 
+/* The first part of subject_search_prepare: adds a site for each place. Connects to nothing. */
+void subject_search_begin(struct subject_search *s);
+/* The first part of subject_search_run: fills the sites and links. Reads only the catalogs, and
+ * leaves its connections open. The map must have links. */
+void subject_search_prepare(struct subject_search *s);
 /* Fills a search whose fields down to `has_holds` are set. Only reads the stores; blocks. Closes
  * its connections at the end, unless `keeps_connections` is set. May point s->people to
  * s->completed. */
@@ -455,7 +457,7 @@ bool subject_claim_third_parties(struct subject_search *s);
 
 /* Adds such items to the sites' `withheld`, and returns whether there are new ones. Otherwise it
  * sets s->others. Reads the stores. Also sets the weights of links and lookups, adds to s->touched
- * and the third parties, and may mark s->is_found and set a site's `may_keep_own`. */
+ * and the third parties, and may mark s->is_found. */
 bool subject_owners_judge(struct subject_search *s);
 
 /* ---- referrers.c ---- */
@@ -467,10 +469,22 @@ struct dr_set subject_find_referred(struct subject_search *s, const struct subje
 
 /* ---- tables.c ---- */
 
-/* Connects, and describes the places' tables and those that refer to them. Fills s->table,
- * s->reference, s->identity_column and the sites' `db` and `table`, and calls
- * subject_people_choose_sites. DR_INPUT if the map names a missing table or column. */
-void subject_tables_describe(struct subject_search *s);
+/* Connects, and describes the places' tables. Fills s->table and the sites' `db` and `table`.
+ * DR_INPUT if the map names a missing table or column. */
+void subject_tables_describe_places(struct subject_search *s);
+/* Whether the walk goes down the reference. */
+typedef bool subject_owning(const struct subject_search *s, const struct subject_reference *r);
+/* Then describes the tables that refer to those. Adds to s->table, s->reference and
+ * s->identity_column, and calls subject_people_choose_sites. Fails in the same way. */
+void subject_tables_list_references(struct subject_search *s, subject_owning *owns);
+/* Adds a reference without a foreign key: {"table" (default: the site's), "column": [NAME], "of",
+ * "references": [NAME] (default: the key)}. Its tables are in `schema` by default. */
+void subject_add_relation(struct subject_search *s, const struct subject_site *site,
+                          const char *schema, const json_t *relation,
+                          const struct dr_subject_link *decision);
+/* DR_INPUT unless the site's table has all columns of `names`, which may be NULL. */
+void subject_check_columns(struct subject_search *s, const struct subject_site *site,
+                           const json_t *names);
 void subject_tables_close(struct subject_search *s); /* the connections */
 /* Its position in s->table. */
 size_t subject_table_index(const struct subject_search *s, const struct dr_sql_table *t);
@@ -494,22 +508,16 @@ const char *subject_link_name(struct subject_search *s, const struct dr_sql_tabl
  * not work. Adds sites for the children, and sets flags such as `is_mention`, `is_read` and
  * `has_own_job`. May also change a listed site's `sharing`, or its `action` to keep. */
 void subject_links_follow(struct subject_search *s);
-/* Whether the walk goes down the reference. */
+/* A subject_owning, by the map's decision. */
 bool subject_reference_owns(const struct subject_search *s, const struct subject_reference *r);
 /* Sets `is_read` of the site and of those that lead to it, so that an erasure reads their rows. */
 void subject_site_need_rows(const struct subject_search *s, struct subject_site *site);
-/* Whether the site's place says what happens to the link's rows. */
-bool subject_speaks_for(const struct subject_site *site, const struct subject_link *l);
 /* Adds a site for the link's rows that the map does not list. NULL after a failure. */
 struct subject_site *subject_add_child(struct subject_search *s, const struct subject_link *l,
                                        bool is_deleted);
 /* Adds one that repeats the listed site `entry` under the link's root. NULL after a failure. */
 struct subject_site *subject_repeat_site(struct subject_search *s, const struct subject_link *l,
                                          const struct subject_site *entry);
-/* Appends the links from a site to s->link, decides them, and sets `has_links`. May add sites for
- * their rows, and change `has_own_job`, `is_releasing` and `sharing` of others. DR_REFUSED if rows
- * that stay cannot lose a parent that is deleted. */
-void subject_add_links(struct subject_search *s, struct subject_site *site);
 /* Whether a place finds all rows of the link by itself. */
 bool subject_is_looked_up(const struct subject_search *s, const struct subject_link *l);
 
@@ -523,9 +531,8 @@ void subject_block_rows(struct subject_search *s, const struct dr_sql_table *t,
                         const char *const *column, uint32_t count, json_t *values);
 /* Whether rows that stay can keep the link's parent from being deleted. */
 bool subject_link_may_block(const struct subject_search *s, const struct subject_link *l);
-/* Reads such rows. With a map of links it blocks their parents and the way back, and sets the
- * sites' `blocked` and the links' `is_in_cycle`; otherwise it fails with DR_REFUSED. It may give
- * sites a job of their own. */
+/* Reads such rows, blocks their parents and the way back, and sets the sites' `blocked` and the
+ * links' `is_in_cycle`. It may give sites a job of their own. */
 void subject_links_check(struct subject_search *s);
 size_t subject_count_blocked(const struct subject_search *s);
 /* Before a search is repeated: empties the tables' `blocked`, resets `is_in_cycle`, and takes back
@@ -556,40 +563,8 @@ void subject_decisions_report_mentions(struct subject_search *s);
 void subject_note_decided(struct subject_search *s, const struct dr_subject_link *decision,
                           const char *outcome, size_t rows);
 
-/* old_explain.c: dr_subject_service.explain. */
-enum dr_code subject_explain_map(const struct dr_subject_map *map, json_t **out,
-                                 struct dr_err *err);
+/* ---- keys.c ---- */
 
-/* ---- old_remainders.c: a table that an older map lists under another root ---- */
-
-/* Sets `child` of the deferred links, and adds the sites and further links that this needs. */
-void subject_follow_deferred(struct subject_search *s);
-/* Warns, and adds to s->unsearched, where the entry of a listed child has not reached the person's
- * rows. */
-void subject_links_report_missed(struct subject_search *s);
-
-/* ---- old_roles.c: what a link means in a map without "links" ---- */
-
-/* Owner or mention, or no meaning while the place of the link's table is pending. `listed` is that
- * table under the same root, or NULL. May set l->is_unclear. DR_INPUT for a map that says both. */
-enum dr_subject_meaning subject_old_meaning(struct subject_search *s, struct subject_link *l,
-                                            const struct subject_site *listed);
-/* Whether the link leads to the root's table, or to one on the way to it. */
-bool subject_leads_back(const struct subject_search *s, const struct subject_link *l,
-                        bool is_called_owner);
-void subject_doubt_role(struct subject_search *s, const struct subject_link *l); /* warns */
-
-enum subject_role { SUBJECT_NO_ROLE, SUBJECT_OWNER, SUBJECT_MENTION };
-/* What the map says of the reference. */
-enum subject_role subject_role_given(const struct subject_search *s,
-                                     const struct subject_reference *r);
-/* Whether the map has "owners" for the table, or with NULL for any. */
-bool subject_names_owners(const struct subject_search *s, const struct dr_sql_table *t);
-/* Whether the map says "delete" of the table, and nothing about whose its rows are. They then go
- * with their parent, whoever else has a share in them. Never true of a table of people, in a map
- * with "owners", or for an export. */
-bool subject_is_plainly_deleted(const struct subject_search *s, const struct dr_sql_table *t);
-bool subject_role_owns(const struct subject_search *s, const struct subject_reference *r);
 /* How clearly a reference says whose a row is, by its names: 0 (most) to SUBJECT_RANKS - 1. */
 enum {
     SUBJECT_RANK_NAMED,
@@ -603,9 +578,6 @@ int subject_role_rank(const struct subject_search *s, const struct subject_refer
 int subject_field_rank(const char *name); /* the same where the people have no table */
 /* Whether a foreign key other than `key` leads to a table such as "customers". */
 bool subject_has_other_people(const struct dr_sql_table *t, const struct dr_sql_foreign_key *key);
-
-/* ---- keys.c ---- */
-
 /* Whether `name` is a column of the key. */
 bool subject_key_has_column(const struct dr_sql_table *t, const struct dr_sql_foreign_key *k,
                             const char *name);
@@ -614,12 +586,13 @@ bool subject_is_same_columns(const struct dr_sql_table *t, const struct dr_sql_f
 bool subject_only_joins(const struct dr_sql_table *t); /* accepts NULL */
 bool subject_names_guests(const struct subject_search *s, const struct subject_site *site,
                           const struct dr_subject_lookup *l);
+/* Whether its mask only writes NULL, and nothing else says that its items are the person's. */
+bool subject_site_may_only_mention(const struct subject_site *site);
 bool subject_site_only_mentions(const struct subject_search *s, const struct subject_site *site);
 bool subject_key_is_nullable(const struct dr_sql_table *t, const struct dr_sql_foreign_key *k);
 bool subject_is_within(const char *field, const char *name); /* it is that path, or lies below */
 bool subject_key_resets(const struct dr_sql_foreign_key *k);
-bool subject_mask_releases(const struct subject_search *s, const struct subject_site *site,
-                           const struct dr_sql_foreign_key *k);
+bool subject_mask_releases(const struct subject_site *site, const struct dr_sql_foreign_key *k);
 
 /* ---- rows.c ---- */
 

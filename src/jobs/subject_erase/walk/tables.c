@@ -111,6 +111,16 @@ static void need_column(struct subject_search *s, const struct dr_sql_table *t, 
     }
 }
 
+void subject_check_columns(struct subject_search *s, const struct subject_site *site,
+                           const json_t *names)
+{
+    DR_JSON_EACH (entry, names) {
+        const char *name = json_string_value(entry);
+        need_column(s, site->table, site->place->where, name,
+                    dr_sql_table_column(site->table, name) != nullptr);
+    }
+}
+
 static void check_columns(struct subject_search *s, const struct subject_site *site)
 {
     const struct dr_subject_place *p = site->place;
@@ -133,13 +143,7 @@ static void check_columns(struct subject_search *s, const struct subject_site *s
         need_column(s, site->table, p->where, name,
                     subject_column_of(site->table, name) != nullptr);
     }
-    for (size_t i = 0; i < json_array_size(p->owners) + json_array_size(p->mentions); i++) {
-        const size_t owners = json_array_size(p->owners);
-        name = json_string_value(i < owners ? json_array_get(p->owners, i)
-                                            : json_array_get(p->mentions, i - owners));
-        need_column(s, site->table, p->where, name,
-                    dr_sql_table_column(site->table, name) != nullptr);
-    }
+    subject_check_columns(s, site, p->mentions);
 }
 
 /* A table with a dot in its name wins over SCHEMA.TABLE. */
@@ -295,10 +299,9 @@ static bool has_foreign_key(const struct subject_search *s, const struct subject
     return false;
 }
 
-/* `relation` has the form of an entry under "relations". Its tables are in `schema` by default. */
-static void add_relation(struct subject_search *s, const struct subject_site *site,
-                         const char *schema, const json_t *relation,
-                         const struct dr_subject_link *decision)
+void subject_add_relation(struct subject_search *s, const struct subject_site *site,
+                          const char *schema, const json_t *relation,
+                          const struct dr_subject_link *decision)
 {
     const char *child = dr_json_get_text(relation, "table");
     struct dr_sql_foreign_key *k = dr_arena_alloc(s->arena, sizeof *k);
@@ -384,7 +387,7 @@ static void add_named_links(struct subject_search *s, const struct subject_site 
                                      dr_subject_link_columns(link->column), "of", link->to_table,
                                      "references", dr_subject_link_columns(link->to_column));
         if (subject_have(s, relation != nullptr)) {
-            add_relation(s, &site, schema, relation, link);
+            subject_add_relation(s, &site, schema, relation, link);
         }
     }
 }
@@ -431,11 +434,10 @@ static void add_foreign_keys(struct subject_search *s, const struct subject_site
     }
 }
 
-/* Only the keys that own their rows lead further. A key that is found later may still outweigh
- * one of them, so this can list more references than are followed in the end. */
+/* Only the keys that own their rows lead further. */
 // NOLINTNEXTLINE(misc-no-recursion)
 static void add_references(struct subject_search *s, const struct subject_site *site,
-                           const struct dr_sql_table *t)
+                           const struct dr_sql_table *t, subject_owning *owns)
 {
     const size_t entry = subject_table_index(s, t);
     if (s->table[entry].is_followed) {
@@ -445,31 +447,28 @@ static void add_references(struct subject_search *s, const struct subject_site *
     expect_children(site, t);
     add_foreign_keys(s, site, t);
     for (size_t i = 0; subject_ok(s) && i < s->reference_count; i++) {
-        if (s->reference[i].parent == t && subject_reference_owns(s, &s->reference[i])) {
+        if (s->reference[i].parent == t && owns(s, &s->reference[i])) {
             expect_children(site, s->reference[i].table);
         }
     }
     for (size_t i = 0, count = s->reference_count; subject_ok(s) && i < count; i++) {
-        if (s->reference[i].parent == t && subject_reference_owns(s, &s->reference[i])) {
-            add_references(s, site, s->reference[i].table);
+        if (s->reference[i].parent == t && owns(s, &s->reference[i])) {
+            add_references(s, site, s->reference[i].table, owns);
         }
     }
 }
 
-void subject_tables_describe(struct subject_search *s)
+void subject_tables_describe_places(struct subject_search *s)
 {
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
         if (s->site[i]->place->traits->is_sql) {
             describe_place(s, s->site[i]);
         }
     }
-    for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
-        const json_t *relations = s->site[i]->place->relations;
-        for (size_t k = 0; subject_ok(s) && k < json_array_size(relations); k++) {
-            add_relation(s, s->site[i], s->site[i]->table->schema, json_array_get(relations, k),
-                         nullptr);
-        }
-    }
+}
+
+void subject_tables_list_references(struct subject_search *s, subject_owning *owns)
+{
     DR_AUTO(set) struct dr_set stores = {};
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
         if (s->site[i]->table != nullptr && dr_set_add_text(&stores, s->site[i]->place->url)) {
@@ -479,7 +478,7 @@ void subject_tables_describe(struct subject_search *s)
     subject_people_choose_sites(s);
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
         if (s->site[i]->table != nullptr) {
-            add_references(s, s->site[i], s->site[i]->table);
+            add_references(s, s->site[i], s->site[i]->table, owns);
         }
     }
 }

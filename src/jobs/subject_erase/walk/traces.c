@@ -74,7 +74,7 @@ static bool leaves_map(const struct subject_search *s, const struct subject_site
                !leads_to(site->table, k, other->table->schema, other->table->listed_name) ||
                !has_own_rows(s, other);
     }
-    if (does && dr_subject_map_has_links(s->map)) { /* decisions.c reports any other */
+    if (does) { /* decisions.c reports any other */
         const struct dr_subject_link *decision = subject_find_decision(s, site->table, k);
         does = decision != nullptr && decision->meaning != DR_SUBJECT_NO_MEANING;
     }
@@ -129,15 +129,6 @@ static void choose_columns(struct subject_search *s, struct subject_site *site)
     }
 }
 
-/* Whether an older map has only guessed that the link is a mention, although nothing else could own
- * its rows. An upload that loses its user_id is then nobody's, and still the person's data. */
-static bool may_own_alone(const struct subject_search *s, const struct subject_link *l)
-{
-    const struct subject_reference r = {l->parent->table, l->table, .key = l->key};
-    return !dr_subject_map_has_links(s->map) && l->table->foreign_key_count == 1 &&
-           subject_role_given(s, &r) == SUBJECT_NO_ROLE;
-}
-
 /* An order that only loses its customer's id may still have that customer's street. */
 static void choose_personal(struct subject_search *s, struct subject_link *l)
 {
@@ -151,9 +142,7 @@ static void choose_personal(struct subject_search *s, struct subject_link *l)
     }
     DR_AUTO(json) json_t *columns = dr_outline_columns(t);
     for (uint32_t i = 0; subject_have(s, columns != nullptr) && i < json_array_size(columns); i++) {
-        const bool is_own_text = t->column[i].logical == DR_LOGICAL_TEXT && may_own_alone(s, l) &&
-                                 !dr_guess_is_about_value(t->column[i].name);
-        if ((is_own_text || dr_guess_is_personal(t->listed_name, json_array_get(columns, i))) &&
+        if (dr_guess_is_personal(t->listed_name, json_array_get(columns, i)) &&
             !subject_is_excused(reasons, t->schema, t->listed_name, t->column[i].name)) {
             (void)dr_set_add_text(&l->personal, t->column[i].name);
         }

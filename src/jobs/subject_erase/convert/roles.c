@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Gives each link its meaning where the map is older than "links". The map's "owners" and
- * "mentions" count; otherwise the schema does, and then the names. Released maps depend on these
- * guesses, so they must not change. A wrong guess of an owner is caught by owners.c. */
+/* Guesses the meaning of each link of a map before version 3. The map's "owners" and "mentions"
+ * count; otherwise the schema does, and then the names. Stored maps depend on these guesses, so
+ * they must not change. Pure. */
 #include <string.h>
 
 #include "base/words.h"
-#include "data/warning.h"
 #include "engine/privacy/subject/guess.h"
-#include "jobs/subject_erase/walk/search.h"
+#include "jobs/subject_erase/convert/convert_private.h"
 #include "sql/table/outline.h"
 
 enum strength { NONE, DOUBTFUL, FIRM, CASCADING };
@@ -27,7 +26,7 @@ static size_t count_listed(const json_t *names, const struct subject_reference *
 /* Keys may share a column, such as the tenant's, so a mention wins. */
 static const struct subject_site *find_caller(const struct subject_search *s,
                                               const struct subject_reference *r,
-                                              enum subject_role role)
+                                              enum convert_role role)
 {
     for (size_t i = 0; i < s->map->place_count; i++) {
         const struct dr_subject_place *p = s->site[i]->place;
@@ -35,14 +34,15 @@ static const struct subject_site *find_caller(const struct subject_search *s,
             continue;
         }
         const size_t owners = count_listed(p->owners, r), mentions = count_listed(p->mentions, r);
-        if (role == SUBJECT_OWNER ? owners > mentions : mentions > 0 && mentions >= owners) {
+        if (role == CONVERT_OWNER ? owners > mentions : mentions > 0 && mentions >= owners) {
             return s->site[i];
         }
     }
     return nullptr;
 }
 
-bool subject_names_owners(const struct subject_search *s, const struct dr_sql_table *t)
+/* Whether the map has "owners" for the table, or with NULL for any. */
+static bool names_owners(const struct subject_search *s, const struct dr_sql_table *t)
 {
     for (size_t i = 0; i < s->map->place_count; i++) {
         if (s->site[i]->place->owners != nullptr && (t == nullptr || s->site[i]->table == t)) {
@@ -52,7 +52,7 @@ bool subject_names_owners(const struct subject_search *s, const struct dr_sql_ta
     return false;
 }
 
-bool subject_is_plainly_deleted(const struct subject_search *s, const struct dr_sql_table *t)
+bool convert_is_plainly_deleted(const struct subject_search *s, const struct dr_sql_table *t)
 {
     bool is_listed = false;
     for (size_t i = 0; t != nullptr && i < s->map->place_count; i++) {
@@ -66,23 +66,25 @@ bool subject_is_plainly_deleted(const struct subject_search *s, const struct dr_
         }
         is_listed = true;
     }
-    return is_listed && !s->wants_items && !subject_names_owners(s, nullptr) &&
-           !subject_is_anchor(s, t);
+    return is_listed && !names_owners(s, nullptr) && !subject_is_anchor(s, t);
 }
 
-enum subject_role subject_role_given(const struct subject_search *s,
+enum convert_role convert_role_given(const struct subject_search *s,
                                      const struct subject_reference *r)
 {
-    return find_caller(s, r, SUBJECT_MENTION) != nullptr ? SUBJECT_MENTION
-           : find_caller(s, r, SUBJECT_OWNER) != nullptr ? SUBJECT_OWNER
-           : subject_names_owners(s, r->table)           ? SUBJECT_MENTION
-                                                         : SUBJECT_NO_ROLE;
+    if (find_caller(s, r, CONVERT_MENTION) != nullptr) {
+        return CONVERT_MENTION;
+    }
+    if (find_caller(s, r, CONVERT_OWNER) != nullptr) {
+        return CONVERT_OWNER;
+    }
+    return names_owners(s, r->table) ? CONVERT_MENTION : CONVERT_NO_ROLE;
 }
 
 static void check_role(struct subject_search *s, const struct subject_reference *r)
 {
-    const struct subject_site *owning = find_caller(s, r, SUBJECT_OWNER);
-    const struct subject_site *mentioning = find_caller(s, r, SUBJECT_MENTION);
+    const struct subject_site *owning = find_caller(s, r, CONVERT_OWNER);
+    const struct subject_site *mentioning = find_caller(s, r, CONVERT_MENTION);
     const char *column = r->key->child_column[r->key->columns.count - 1];
     if (owning != nullptr && mentioning != nullptr) {
         subject_fail(s, DR_INPUT,
@@ -90,31 +92,6 @@ static void check_role(struct subject_search *s, const struct subject_reference 
                      "same table; remove one of the two",
                      mentioning->place->where, column, owning->name);
     }
-}
-
-/* ---- names ---- */
-
-int subject_field_rank(const char *name)
-{
-    return dr_guess_is_weak_id(name) ? SUBJECT_RANK_WEAK : SUBJECT_RANK_PLAIN;
-}
-
-/* order_items belong to their order, not to their product. */
-int subject_role_rank(const struct subject_search *s, const struct subject_reference *r)
-{
-    char word[DR_GUESS_WORD_BYTES];
-    const bool is_direct = subject_is_anchor(s, r->parent);
-    bool is_named = !is_direct && r->table != r->parent &&
-                    strcasestr(r->table->listed_name,
-                               dr_guess_singular(r->parent->listed_name, word)) != nullptr;
-    for (uint32_t i = 0; i < r->key->columns.count; i++) {
-        const char *column = r->key->child_column[i];
-        if (dr_guess_is_mention(column)) {
-            return SUBJECT_RANK_WEAK;
-        }
-        is_named = is_named || (is_direct && dr_guess_is_owner(column, r->parent->listed_name));
-    }
-    return is_named ? SUBJECT_RANK_NAMED : SUBJECT_RANK_PLAIN;
 }
 
 /* ---- the schema ---- */
@@ -142,21 +119,7 @@ static bool is_aside(const struct subject_search *s, const struct subject_refere
            subject_key_is_nullable(r->table, r->key) && r->table != r->parent &&
            !subject_is_anchor(s, r->parent) && !is_chosen &&
            (dr_outline_has_word(column, "first last latest") ||
-            (subject_names_owners(s, nullptr) && subject_role_rank(s, r) != SUBJECT_RANK_NAMED));
-}
-
-bool subject_has_other_people(const struct dr_sql_table *t, const struct dr_sql_foreign_key *key)
-{
-    for (uint32_t i = 0; i < t->foreign_key_count; i++) {
-        const struct dr_sql_foreign_key *k = &t->foreign_key[i];
-        const char *column = k->columns.count > 0 ? k->child_column[k->columns.count - 1] : nullptr;
-        if (column != nullptr && !subject_key_has_column(t, key, column) &&
-            !dr_guess_is_mention(column) && dr_guess_contains_people(k->parent_table) &&
-            !dr_guess_contains_staff(k->parent_table)) {
-            return true;
-        }
-    }
-    return false;
+            (names_owners(s, nullptr) && subject_role_rank(s, r) != SUBJECT_RANK_NAMED));
 }
 
 /* These never own, even as a table's only key: a reply is not its parent's, nor a customer or a
@@ -177,14 +140,17 @@ static bool is_plain_mention(const struct subject_search *s, const struct subjec
 static enum strength strength_of(const struct subject_search *s, const struct subject_reference *r)
 {
     const int rank = subject_role_rank(s, r);
-    if (subject_role_given(s, r) == SUBJECT_MENTION || is_plain_mention(s, r)) {
+    if (convert_role_given(s, r) == CONVERT_MENTION || is_plain_mention(s, r)) {
         return NONE;
     }
     if (r->key->on_delete == DR_SQL_CASCADE) {
         return CASCADING;
     }
     if (subject_key_resets(r->key) || subject_key_is_nullable(r->table, r->key)) {
-        return rank == SUBJECT_RANK_NAMED ? FIRM : rank == SUBJECT_RANK_WEAK ? NONE : DOUBTFUL;
+        if (rank == SUBJECT_RANK_NAMED) {
+            return FIRM;
+        }
+        return rank == SUBJECT_RANK_WEAK ? NONE : DOUBTFUL;
     }
     return rank == SUBJECT_RANK_WEAK ? DOUBTFUL : FIRM;
 }
@@ -204,9 +170,9 @@ static bool outweighs(const struct subject_search *s, const struct subject_refer
 
 static bool may_own(const struct subject_search *s, const struct subject_reference *r)
 {
-    const enum subject_role given = subject_role_given(s, r);
-    if (given != SUBJECT_NO_ROLE || is_plain_mention(s, r)) {
-        return given == SUBJECT_OWNER;
+    const enum convert_role given = convert_role_given(s, r);
+    if (given != CONVERT_NO_ROLE || is_plain_mention(s, r)) {
+        return given == CONVERT_OWNER;
     }
     for (size_t i = 0; i < s->reference_count; i++) {
         const struct subject_reference *other = &s->reference[i];
@@ -221,10 +187,10 @@ static bool may_own(const struct subject_search *s, const struct subject_referen
 /* A nullable key, not to the people, that only the map could make an owner. */
 static bool is_unclear(const struct subject_search *s, const struct subject_reference *r)
 {
-    return is_aside(s, r) && subject_role_given(s, r) == SUBJECT_NO_ROLE && may_own(s, r);
+    return is_aside(s, r) && convert_role_given(s, r) == CONVERT_NO_ROLE && may_own(s, r);
 }
 
-bool subject_role_owns(const struct subject_search *s, const struct subject_reference *r)
+bool convert_role_owns(const struct subject_search *s, const struct subject_reference *r)
 {
     return may_own(s, r) && !is_unclear(s, r);
 }
@@ -239,7 +205,7 @@ static struct subject_reference reference_of(const struct subject_link *l)
 
 /* A key from the root's table, or from that of a place on the way to it, leads to other people:
  * those whom the person has invited, or the other members of the person's team. */
-bool subject_leads_back(const struct subject_search *s, const struct subject_link *l,
+bool convert_leads_back(const struct subject_search *s, const struct subject_link *l,
                         bool is_called_owner)
 {
     const struct subject_site *root = l->parent->root;
@@ -259,54 +225,70 @@ static bool is_owner(const struct subject_search *s, const struct subject_link *
 {
     const struct subject_reference r = reference_of(l);
     if (listed != nullptr && listed->is_mention) { /* its mask is applied as a child's would be */
-        return listed->root != listed && subject_mask_releases(s, listed, l->key);
+        return listed->root != listed && subject_mask_releases(listed, l->key);
     }
     /* A key that cannot be cleared takes its rows along, unless it is named like a mention. */
     const bool takes_rows =
         l->parent->action == DR_SUBJECT_DELETE && listed != nullptr &&
         !subject_key_resets(l->key) && !subject_key_is_nullable(l->table, l->key) &&
-        subject_role_rank(s, &r) != SUBJECT_RANK_WEAK && subject_is_plainly_deleted(s, l->table);
-    const bool is_called_owner = subject_role_given(s, &r) == SUBJECT_OWNER;
-    return !subject_leads_back(s, l, is_called_owner) && (takes_rows || subject_role_owns(s, &r));
+        subject_role_rank(s, &r) != SUBJECT_RANK_WEAK && convert_is_plainly_deleted(s, l->table);
+    const bool is_called_owner = convert_role_given(s, &r) == CONVERT_OWNER;
+    return !convert_leads_back(s, l, is_called_owner) && (takes_rows || convert_role_owns(s, &r));
 }
 
-enum dr_subject_meaning subject_old_meaning(struct subject_search *s, struct subject_link *l,
-                                            const struct subject_site *listed)
+enum dr_subject_meaning convert_guess_meaning(struct subject_search *s,
+                                              const struct subject_link *l,
+                                              const struct subject_site *listed,
+                                              bool is_under_remainder)
 {
     const struct subject_reference r = reference_of(l);
     check_role(s, &r);
     if (subject_pending_place(s, l) != nullptr) {
         return DR_SUBJECT_NO_MEANING;
     }
-    if (l->parent->is_remainder) {
-        const bool owns = subject_role_owns(s, &r) && !subject_leads_back(s, l, false);
+    if (is_under_remainder) {
+        const bool owns = convert_role_owns(s, &r) && !convert_leads_back(s, l, false);
         return owns ? DR_SUBJECT_OWNER : DR_SUBJECT_MENTION;
     }
     if (is_owner(s, l, listed)) {
         return DR_SUBJECT_OWNER;
     }
-    l->is_unclear =
-        !subject_key_resets(l->key) && is_unclear(s, &r) && !subject_leads_back(s, l, false);
-    return DR_SUBJECT_MENTION;
+    /* A map with "owners" had to decide about such a link before its rows lost their parent. */
+    const bool needs_decision = l->parent->action == DR_SUBJECT_DELETE &&
+                                names_owners(s, nullptr) && !subject_key_resets(l->key) &&
+                                is_unclear(s, &r) && !convert_leads_back(s, l, false);
+    return needs_decision ? DR_SUBJECT_NO_MEANING : DR_SUBJECT_MENTION;
 }
 
-/* A table's only key owns its rows, whatever it is called. The plan names such guesses. */
-void subject_doubt_role(struct subject_search *s, const struct subject_link *l)
+/* ---- masks that only clear mentions ---- */
+
+static bool is_mentioning_column(const struct subject_search *s, const struct subject_site *child,
+                                 const char *name)
 {
-    const struct subject_reference r = reference_of(l);
-    if (l->is_unclear && !l->is_repeated && !(s->is_erasing && subject_names_owners(s, nullptr))) {
-        dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
-                "%s is left out, because %s may be NULL and is taken as a "
-                "mention; list it under \"owners\" or \"mentions\"",
-                l->table->name, l->key->child_column[l->key->columns.count - 1]);
+    const char *people = dr_or_empty(s->site[0]->place->table);
+    const bool is_called_so =
+        dr_json_lists(child->place->mentions, name) || dr_guess_is_mention(name);
+    bool is_found = false;
+    for (size_t i = 0; i < s->reference_count; i++) {
+        const struct subject_reference *r = &s->reference[i];
+        is_found |= r->table == child->table && subject_key_has_column(r->table, r->key, name) &&
+                    (is_called_so || !convert_role_owns(s, r));
     }
-    if (l->child != nullptr && l->child->action != DR_SUBJECT_KEEP && !l->child->is_mention &&
-        !l->is_repeated && l->key->on_delete != DR_SQL_CASCADE &&
-        subject_role_rank(s, &r) == SUBJECT_RANK_WEAK &&
-        subject_role_given(s, &r) == SUBJECT_NO_ROLE) {
-        dr_warn(s->warnings, DR_WARN_DOUBTFUL_PERSON,
-                "%s: its rows count as the person's by %s, which looks like a "
-                "mention; list it under \"owners\" or \"mentions\"",
-                l->child->name, l->key->child_column[l->key->columns.count - 1]);
+    return is_found && (is_called_so || !dr_guess_is_owner(name, people));
+}
+
+bool convert_only_mentions(const struct subject_search *s, const struct subject_site *site)
+{
+    const struct dr_subject_place *p = site->place;
+    if (json_array_size(p->owners) > 0) {
+        return false;
     }
+    if (site->root == site) {
+        return subject_site_only_mentions(s, site);
+    }
+    bool only_mentions = subject_site_may_only_mention(site);
+    DR_JSON_MEMBERS (name, mask, p->mask) {
+        only_mentions = only_mentions && is_mentioning_column(s, site, name);
+    }
+    return only_mentions;
 }
