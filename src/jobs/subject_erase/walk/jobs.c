@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "jobs/subject_erase/walk/search.h"
+#include "sql/table/columns.h"
 
 /* A job stays well below the 4 MiB of a JSON text. */
 constexpr size_t JOB_BYTES_MAX = 2 * 1024 * 1024;
@@ -82,7 +83,10 @@ static const char *rule_name(const struct writer *w, const struct subject_link *
     }
     bool can_be_reset = l->table->key.count > 0;
     for (uint32_t i = 0; i < l->key->columns.count; i++) {
-        can_be_reset &= dr_sql_table_column(l->table, l->key->child_column[i])->is_nullable;
+        const struct dr_sql_column *c = dr_sql_table_column(l->table, l->key->child_column[i]);
+        /* In SQLite, a column of the primary key may be nullable. */
+        const bool is_key = dr_sql_columns_have(&l->table->key, (uint32_t)(c - l->table->column));
+        can_be_reset &= c->is_nullable && !is_key;
     }
     if (can_be_reset) {
         return "set null";
