@@ -74,11 +74,11 @@ class Events(Site):
         same(self.json("tier", "--verify")["tiers"][0]["problems"], [])
         same([path for path in self.place.rglob(".*")], [])
 
-    def erase_ann(self, **how):
-        """Returns the certificate."""
+    def erase_ann(self, child=None, **how):
+        """`child` is a table that refers to the events. Returns the certificate."""
         path = pathlib.Path(f"{self.folder}-map.json")
         places = {"events": {"store": self.url, "find": {"email": "email"}}}
-        links = {self.url: [{"owner": "notes.event_id"}]}
+        links = {self.url: [{"owner": f"{child}.event_id"}] if child else []}
         path.write_text(json.dumps({"version": 3, "identities": ["email"], "links": links, "places": places}))
         review(self.data, path)
         erasure = self.json("subject", "erase", "email=ann@example.org", "--map", path, "--yes", **how)
@@ -338,11 +338,11 @@ def children_leave_with_a_person_unless_their_table_was_renamed(site):
     site.add_notes()
     site.move("--with-children")
     site.sql("ALTER TABLE notes RENAME TO remarks;")
-    same(len(site.erase_ann()["tier_files"]), len(site.files("notes")))
+    same(len(site.erase_ann("remarks")["tier_files"]), len(site.files("notes")))
     site.run("rollback", 2, "--yes")
     site.sql("ALTER TABLE remarks RENAME TO notes;")
     site.sql("DELETE FROM notes; DELETE FROM events WHERE email = 'ann@example.org';")  # the account is closed
-    erasure = site.erase_ann()
+    erasure = site.erase_ann("notes")
     assert erasure["verified"], erasure
     site.run("subject", "finalize", erasure["operation"], "--yes")
     site.check(without=ANNS)
