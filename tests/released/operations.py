@@ -29,6 +29,12 @@ def named_stores(store, case):
     return store.logins() if case.is_named or "state" in shared.PLACES[case.place] else {}
 
 
+def url_of(store, case):
+    """The store's URL, with the options that the job adds."""
+    written = case.job.get("store") or ""
+    return (written if written.startswith("$STORE") else "$STORE").replace("$STORE", store.url or "")
+
+
 def write_job(drover, store, job, names=()):
     """$STORE stands for the store. A key with the value None is left out. `names` replace their URLs."""
     def node_url(name):
@@ -215,7 +221,7 @@ def check(new_drover, store, name, case):
         same_or_more("answers", list(answers(drover, case).values()), list(expected.get("answers", {}).values()))
         if shared.servers.is_migrating and case.asks != cases.FORGET:  # that may have removed the operation
             before = progress(drover, op)
-            shared.migrate(drover, store)
+            shared.migrate(drover, url_of(store, case))
             same("migrated", progress(drover, op) | {"status": ""}, before | {"status": ""})  # "pausing" is over
         if "wait" in future:
             run_into_hold(drover, op)

@@ -127,13 +127,13 @@ class Place:
                       "UPDATE policy_facts SET value = 'policies'::regclass::oid WHERE name = 'table'")
 
 
-def migrate(drover, store):
+def migrate(drover, url):
     """Moves a data folder into shared state. Afterwards it has neither queue nor archives nor certificates."""
     data, name = drover.folder / "drover-data", drover.folder.name[:20]
     drover.env |= servers.s3() | {"DROVER_STATE": f"{servers.state().url}?schema={name}",
                                   "DROVER_ARCHIVE": f"s3://drover/{name}"}
-    if store.url and "://" in store.url:
-        drover.write("drover-data/drover.json", json.dumps({"stores": {"shop": {"url": store.url}}}))
+    if "://" in url:
+        drover.write("drover-data/drover.json", json.dumps({"stores": {"shop": {"url": url}}}))
     same("stores without a login", drover.json("state", "migrate", "--yes")["needs_login"], [])
     for path in [*data.glob("queue.db*"), *data.glob("archive"), *data.glob("certificates")]:
         path.rename(drover.folder / f"{path.name}.moved")
