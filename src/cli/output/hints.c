@@ -194,7 +194,8 @@ static const char *skip_arguments(const struct dr_command *command, const char *
 
 /* --- completing it ---------------------------------------------------------------------------- */
 
-static void add_options(const struct dr_command *command, struct dr_str *out)
+/* `rest` is the text that follows. A command that names its own map gets no other. */
+static void add_options(const struct dr_command *command, const char *rest, struct dr_str *out)
 {
     const bool is_local = command->reach.way == DR_WAY_LOCAL;
     const bool reads_files = is_local || command->reach.way == DR_WAY_JOB;
@@ -202,7 +203,8 @@ static void add_options(const struct dr_command *command, struct dr_str *out)
     if (!is_local) {
         dr_str_add(out, dr_str_text(&carried.daemon));
     }
-    if (reads_files && dr_option_find(command->options, "map") != nullptr) {
+    const bool takes_map = reads_files && dr_option_find(command->options, "map") != nullptr;
+    if (takes_map && !dr_starts_with(rest, " --map ")) {
         dr_str_add(out, dr_str_text(&carried.maps));
     }
 }
@@ -238,7 +240,7 @@ const char *dr_cli_complete_hints(const char *text, bool is_output, struct dr_st
         end = command != nullptr ? skip_arguments(command, end) : nullptr;
         if (end != nullptr) {
             dr_str_addn(buffer, copied, (size_t)(end - copied));
-            add_options(command, buffer);
+            add_options(command, end, buffer);
             copied = end;
             at = end;
         }
