@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: asan long
+# labels: long
 """Erasing people in the five stores of support/shop.py. Usage: BUILD [--long] [NAME...]
 
 The cases have kills, an outage, late writes, odd values and holds. They compare dumps of all stores from before the

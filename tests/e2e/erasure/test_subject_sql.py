@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: asan=^sqlite plain='^(?!sqlite)' long
+# labels: long
 """Maps, lists of people, and erasures in each SQL engine. Usage: BUILD [--long] [NAME...]"""
 import contextlib
 import json
