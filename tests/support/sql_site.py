@@ -87,7 +87,7 @@ class Site(Database):
         return json.JSONDecoder().raw_decode(said)[0]["parts"][0]
 
     def items(self):
-        return json.loads(self.drover("--json", "status", "1"))["items"]
+        return json.loads(run_drover(self.data, "--json", "status", "1").stdout)["items"]
 
     def there_and_back(self, table, where, *options, stays=None, columns="*", batch=100):
         quoted = f"`{table}`" if self.dialect == "mariadb" else f'"{table}"'
