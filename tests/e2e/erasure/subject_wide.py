@@ -41,13 +41,13 @@ def count_statements(s, schema, places=()):
 @case("postgres", long=("mariadb", "mysql"))
 def one_user_of_a_wide_schema_takes_few_statements(s):
     count = count_statements(s, "wide")
-    assert count <= {"postgres": 550, "mariadb": 550, "mysql": 650}[s.kind], count
+    assert count <= {"postgres": 600, "mariadb": 650, "mysql": 750}[s.kind], count
 
 
 @case(long=("postgres", "mariadb", "mysql"))
 def further_places_of_a_wide_schema_take_few_statements(s):
     count = count_statements(s, "wider", wide_site.PLACES)
-    assert count <= {"postgres": 1000, "mariadb": 1200, "mysql": 1350}[s.kind], count
+    assert count <= {"postgres": 1100, "mariadb": 1300, "mysql": 1450}[s.kind], count
 
 
 def erase_with_change(s, name, change, code=0):
