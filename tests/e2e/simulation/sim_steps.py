@@ -127,7 +127,8 @@ def has_only_an_account(history, person):
 
 def name_of_job(history, job):
     """For the names of violations."""
-    if any(job.is_twin_of(erasure.job) and erasure.job.undecided and has_only_an_account(history, job.person)
+    tables = history.database.columns.keys()
+    if any(job.is_twin_of(erasure.job) and erasure.job.undecided & tables and has_only_an_account(history, job.person)
            for erasure in history.model.erasures()):
         return "the repeat of a blocked erasure"
     is_repeat = any(job.is_twin_of(erasure.job) and erasure.status == "done" and erasure.shown["items"]["held"]
