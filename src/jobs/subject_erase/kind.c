@@ -209,6 +209,7 @@ static enum dr_code find(struct dr_queue *q, const struct dr_subject_map *map, c
                                .people = people,
                                .wants_items = detail == DR_SUBJECT_ITEMS,
                                .takes_shared = detail == DR_SUBJECT_HOLDS,
+                               .takes_undecided = detail == DR_SUBJECT_HOLDS,
                                .keeps_connections = true};
     struct subject_archives archives = {};
     subject_archives_search(&s, q, &archives);

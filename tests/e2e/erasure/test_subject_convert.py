@@ -280,6 +280,18 @@ def a_stored_hold_keeps_the_rows_of_a_link_that_an_erasure_leaves_undecided(s):
     same(s.ids()["scans"], "1")
 
 
+@case("sqlite", long=ALL)
+def a_hold_keeps_those_rows_after_the_converted_map_has_replaced_the_old_one(s):
+    create_meals(s)
+    s.write_map(USERS % "people: true" + "\n  meals: {store: db, find: {user_id: users.email}}")
+    s.drover("legal-hold", "add", "case", ANN, "--map", str(s.map), "--note", "x")
+    meanings = s.convert(MEALS.replace("find: {user_id: users.id}",
+                                       "find: [{user_id: users.id}, {user_id: users.email}]"))
+    same(meanings["remarks.meal_id"], "undecided")
+    s.purge("scans")
+    same(s.ids()["scans"], "1")
+
+
 def erase_under_a_hold(s, table):
     """With the default map, which a finish reads again. Returns its path, after the release of the hold."""
     folder = pathlib.Path(s.data)
@@ -322,6 +334,23 @@ def a_waiting_erasure_takes_no_values_that_its_old_map_did_not(s):
     default.write_text(s.map.read_text())
     s.drover("subject", "replay", "--finish", "1", "--yes")
     same(s.ids(), {"users": "2", "orders": "", "scans": "2"})
+
+
+@case("sqlite")
+def a_link_that_an_erasure_would_refuse_becomes_undecided(s):
+    """The masked files would keep their reference to the deleted user. Ann has none."""
+    s.create(users=users(), orders=("user_id int NOT NULL REFERENCES users", "(1, 1), (2, 2)"),
+             receipts=("of_order int", "(1, 1), (2, 2)"),
+             files=("body text, receipt_id int REFERENCES receipts, user_id int NOT NULL REFERENCES users",
+                    "(1, 'his', 2, 2)"))
+    places = USERS % "children: {orders: delete}" + """
+  receipts: {store: db, find: {of_order: orders.id}, children: {files: {mask: {body: {text: x}}}}}"""
+    same(s.convert(places, 2)["files.user_id"], "undecided")
+    default = erase_under_a_hold(s, "users")
+    s.write_old(places, 2)
+    default.write_text(s.map.read_text())
+    s.drover("subject", "replay", "--finish", "1", "--yes")
+    same(s.ids(), {"users": "2", "orders": "2", "receipts": "2", "files": "1"})
 
 
 def open_site(kind, folder):

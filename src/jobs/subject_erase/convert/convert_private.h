@@ -50,7 +50,8 @@ const char *convert_link_key(struct subject_search *s, const struct subject_link
 /* Fills c->links. */
 void convert_list_links(struct converter *c);
 /* `trial` is a prepared search with the new map. Takes the meaning away from the first link under
- * which it changes rows that the old map left alone, and returns whether there is one. */
+ * which it changes rows that the old map left alone, or which an erasure would refuse. Returns
+ * whether there is one. */
 bool convert_restrict_link(struct converter *c, struct subject_search *trial);
 /* The new map's "links", as a new reference. */
 json_t *convert_links_json(const struct converter *c, bool has_comments);

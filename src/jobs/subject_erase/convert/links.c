@@ -191,7 +191,7 @@ bool convert_restrict_link(struct converter *c, struct subject_search *trial)
     for (size_t i = 0; i < trial->link_count; i++) {
         const struct subject_link *l = trial->link[i];
         const char *key = changes_rows(l) ? convert_link_key(trial, l) : nullptr;
-        if (key == nullptr || has_precedent(c, l, key)) {
+        if (key == nullptr || (!l->strands_rows && has_precedent(c, l, key))) {
             continue;
         }
         /* An old map leaves the mentions of a masked person as they are. */

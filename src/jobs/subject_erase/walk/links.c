@@ -190,8 +190,8 @@ static const char *advise_release(const struct subject_link *l)
 
 /* Rows that stay can only lose their parent if a mask takes the reference away first. A place that
  * finds its rows in another way may have none of this link's; blockers.c asks the rows. Sets
- * l->rule and the `is_releasing` of such sites. DR_REFUSED if the link's rows stay and no mask does
- * that, except for a hold, which deletes nothing. */
+ * l->rule, l->strands_rows and the `is_releasing` of such sites. DR_REFUSED if the link strands its
+ * rows, except for a hold, which deletes nothing. */
 static void release(struct subject_search *s, struct subject_link *l)
 {
     const struct subject_site *staying = l->child;
@@ -205,7 +205,8 @@ static void release(struct subject_search *s, struct subject_link *l)
             is_possible = is_possible || is_releasing || site->action == DR_SUBJECT_DELETE;
         }
     }
-    if (!is_possible && staying != nullptr && !s->takes_shared) {
+    l->strands_rows = !is_possible && staying != nullptr;
+    if (l->strands_rows && !s->takes_shared) {
         subject_fail(s, DR_REFUSED,
                      "%s: its rows stay, but their column %s refers to rows of %s, which are "
                      "deleted; %smask %s instead of deleting it",
@@ -317,10 +318,20 @@ static enum subject_rule rule_of_undeclared(const struct dr_sql_foreign_key *k)
     return k->on_delete == DR_SQL_SET_NULL ? SUBJECT_SET_NULL : SUBJECT_GONE_BEFORE;
 }
 
+/* Where a doubt makes an erasure leave rows alone, it makes a hold keep them. */
+static bool is_held_as_owner(const struct subject_search *s, const struct dr_subject_link *decision)
+{
+    const bool is_undecided = decision->meaning == DR_SUBJECT_NO_MEANING && !decision->goes_up;
+    return s->takes_undecided && (is_undecided || decision->meaning == DR_SUBJECT_OWNER);
+}
+
 static enum dr_subject_meaning find_meaning(const struct subject_search *s, struct subject_link *l)
 {
     if (l->decision == nullptr) {
         return DR_SUBJECT_NO_MEANING;
+    }
+    if (is_held_as_owner(s, l->decision)) {
+        return DR_SUBJECT_OWNER;
     }
     if (l->decision->meaning != DR_SUBJECT_OWNER) {
         return l->decision->meaning;
@@ -364,7 +375,8 @@ static void decide(struct subject_search *s, struct subject_link *l)
 
 bool subject_reference_owns(const struct subject_search *s, const struct subject_reference *r)
 {
-    return r->decision != nullptr && goes_down(r->decision->meaning, r->decision);
+    return r->decision != nullptr &&
+           (goes_down(r->decision->meaning, r->decision) || is_held_as_owner(s, r->decision));
 }
 
 /* ---- following ---- */

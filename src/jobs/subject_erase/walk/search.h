@@ -133,6 +133,7 @@ struct subject_link {
     enum dr_subject_sharing sharing;        /* by the decision, or else by its table's place */
     enum subject_rule rule;
     bool lacks_rule;        /* an owner, but the only place of its table is about other rows */
+    bool strands_rows;      /* its rows stay and keep their reference, but their parents go */
     bool is_in_cycle;       /* its rows must go before their parents, but one job takes both */
     bool is_mention;        /* it only names the parent in somebody else's row; `child` is NULL */
     bool is_deferred;       /* an owner, whose rows a place finds by itself */
@@ -170,6 +171,7 @@ struct subject_search {
     struct subject_archives *archives; /* or NULL */
     bool is_erasing, wants_items;
     bool takes_shared;      /* for a legal hold: as if every place had "shared: erase" */
+    bool takes_undecided;   /* for a legal hold: a link that may be an owner counts as one */
     bool has_holds;         /* so the plans of jobs may count less than there is */
     bool keeps_connections; /* until subject_tables_close */
 
