@@ -65,12 +65,21 @@ static void compare_store(struct subject_erasure *e, const struct subject_site *
 static void report_missing_review(struct subject_search *s, const struct dr_subject_place *p)
 {
     DR_AUTO(json) json_t *scope = dr_review_scope(s->map, p); /* NULL after a store's first place */
-    dr_warn(s->warnings, DR_WARN_NOT_REVIEWED,
-            DR_REVIEW_IS_MISSING ", or the erasure will not be verified", s->map->name);
+    const char *reason = "the map may lack tables; run drover subject review";
+    if (s->map->is_converted_for_erasure) { /* an old map cannot be reviewed */
+        reason = "the old map may lack tables; convert and review it, and erase the person again";
+        dr_warn(s->warnings, DR_WARN_NOT_REVIEWED,
+                "%s has no reviewed schema, so the erasure will not be verified; to avoid that, "
+                "convert and review the map first, and give it with --map",
+                s->map->name);
+    } else {
+        dr_warn(s->warnings, DR_WARN_NOT_REVIEWED,
+                DR_REVIEW_IS_MISSING ", or the erasure will not be verified", s->map->name);
+    }
     if (scope != nullptr) {
-        subject_push(s, s->unsearched,
-                     json_pack("{s:s, s:s, s:s}", "store", p->store, "table", "*", "reason",
-                               "the map may lack tables; run drover subject review"));
+        subject_push(
+            s, s->unsearched,
+            json_pack("{s:s, s:s, s:s}", "store", p->store, "table", "*", "reason", reason));
     }
 }
 

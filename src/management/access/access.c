@@ -80,7 +80,7 @@ static enum dr_code check_map(const struct dr_command_call *c, const json_t *job
     char *text =
         json_is_string(given) ? dr_strdup(json_string_value(given)) : dr_json_text_in_order(given);
     DR_TRY(text == nullptr ? dr_fail_text(err) : DR_OK);
-    DR_TRY(dr_subject_map_parse(name != nullptr ? name : "map", text, &map, err));
+    DR_TRY(dr_subject_map_parse(name != nullptr ? name : DR_SUBJECT_UNNAMED_MAP, text, &map, err));
     for (uint32_t i = 0; i < map->place_count + map->inactive_count; i++) {
         DR_TRY(access_check_url(c, map->place[i]->url, DR_ROLE_NONE, err));
     }

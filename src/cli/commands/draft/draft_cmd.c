@@ -102,16 +102,27 @@ static enum dr_code check_output(const struct dr_cli *c, struct dr_err *err)
     return DR_OK;
 }
 
-static void say_written(const struct dr_cli *c, const char *path)
+/* `replaced` is the map that the new one is for, or NULL. A review is saved beside its map, so it
+ * must come after the move. */
+static void say_written(const struct dr_cli *c, const char *path, const char *replaced)
 {
     DR_AUTO(str) struct dr_str word = {};
-    dr_shell_add_word(&word, path);
-    dr_cli_say(c, "wrote %s; read it, and then run drover subject review --map %s", path,
-               word.data);
+    if (replaced == nullptr) {
+        dr_shell_add_word(&word, path);
+        dr_cli_say(c, "wrote %s; read it, and then run drover subject review --map %s", path,
+                   word.data);
+        return;
+    }
+    dr_shell_add_word(&word, replaced);
+    dr_cli_say(c,
+               "wrote %s; read it, decide each undecided link, put it in the place of %s, and "
+               "then run drover subject review --map %s",
+               path, replaced, word.data);
 }
 
 /* With --json, the draft is there both as text and as the values that it holds. */
-static enum dr_code put_draft(const struct dr_cli *c, struct dr_str *text, struct dr_err *err)
+static enum dr_code put_draft(const struct dr_cli *c, struct dr_str *text, const char *replaced,
+                              struct dr_err *err)
 {
     const char *path = dr_args_text(c->args, "output", nullptr);
     if (check_output(c, err) != DR_OK) {
@@ -122,7 +133,7 @@ static enum dr_code put_draft(const struct dr_cli *c, struct dr_str *text, struc
     }
     if (path != nullptr) {
         DR_TRY(dr_file_replace(path, text->data, text->len, err));
-        say_written(c, path);
+        say_written(c, path, replaced);
     }
     if (!c->is_json) {
         if (path == nullptr) {
@@ -169,7 +180,7 @@ static enum dr_code draft(struct dr_cli *c, bool is_map, struct dr_err *err)
     c->error_source = DR_AT_STORE;
     DR_TRY(is_map ? dr_draft_map(&source, asker, &text, err)
                   : dr_draft_policies(&source, limit, &judge, &text, err));
-    return put_draft(c, &text, err);
+    return put_draft(c, &text, nullptr, err);
 }
 
 enum dr_code dr_cli_policy_suggest(struct dr_cli *c, int *exit_out, struct dr_err *err)
@@ -194,7 +205,8 @@ enum dr_code dr_cli_subject_convert(struct dr_cli *c, int *exit_out, struct dr_e
     DR_TRY(check_output(c, err));
     c->error_source = DR_AT_STORE;
     DR_TRY(dr_draft_convert_map(map, &text, err));
-    return put_draft(c, &text, err);
+    const bool is_file = strcmp(map->name, dr_text_source("-")) != 0;
+    return put_draft(c, &text, is_file ? map->name : nullptr, err);
 }
 
 static enum dr_code put_findings(struct dr_cli *c, const struct dr_coverage_query *query,

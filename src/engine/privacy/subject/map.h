@@ -145,9 +145,9 @@ struct dr_subject_map {
     json_t *implied;  /* owns the masks of implied places; or NULL */
     json_t *reviewed; /* see review.h; or NULL */
     uint64_t version; /* 0 unless given */
-    /* A child gives only the values of the rows under its own root, and not those of all the
-     * person's rows in its table. No file can say this; see dr_subject_service.renew. */
-    bool keeps_values_apart;
+    /* By dr_subject_service.renew. A child then gives only the values of the rows under its own
+     * root, and not those of all the person's rows in its table. No file can say this. */
+    bool is_converted_for_erasure;
     uint32_t identity_count, place_count, inactive_count;
     const char *identity[DR_SUBJECT_IDENTITIES_MAX];
     struct dr_subject_place **place; /* sources and roots come before those that need them */

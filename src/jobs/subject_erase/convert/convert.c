@@ -40,8 +40,8 @@ static struct dr_subject_map *parse_result(const struct converter *c)
     return map;
 }
 
-/* Returns whether it has restricted a link. The trial is prepared as for a hold, which follows
- * every owner link and refuses none. */
+/* Returns whether it has restricted a link. With `takes_shared`, the trial follows every owner
+ * link and refuses none. */
 static bool try_result(struct converter *c)
 {
     struct subject_search *s = c->search;
@@ -122,7 +122,7 @@ enum dr_code subject_renew_map(struct dr_subject_map **map, enum dr_subject_purp
     begin(&c);
     struct dr_subject_map *converted = parse_result(&c);
     DR_TRY(end(&c, err));
-    converted->keeps_values_apart = purpose == DR_SUBJECT_FOR_ERASURE;
+    converted->is_converted_for_erasure = purpose == DR_SUBJECT_FOR_ERASURE;
     take_review(old, converted);
     dr_subject_map_destroy(old);
     *map = converted;

@@ -361,7 +361,7 @@ static void warn_about(struct subject_search *s, const struct subject_site *site
 /* A child gives the values of the person's rows under every root. */
 static void begin_gathering(struct subject_search *s)
 {
-    for (size_t i = 0; !s->map->keeps_values_apart && i < s->map->place_count; i++) {
+    for (size_t i = 0; !s->map->is_converted_for_erasure && i < s->map->place_count; i++) {
         struct subject_site *site = s->site[i];
         if (site->root != site && site->wanted.count > 0 && site->gathered == nullptr) {
             site->gathered = json_array();
