@@ -31,6 +31,7 @@ fs.mkdirSync(`${top}/data`, {mode: 0o700});
 writeFile();
 fs.writeFileSync(`${top}/data/subject-map.json`, JSON.stringify({
   version: 3, identities: ['email'], links: {[store]: [{owner: 'notes.user_id'}]},
+  not_personal: {[store]: {events: 'for the policies', orders: 'for the policies', sessions: 'for the policies'}},
   places: {users: {store, table: 'users', find: {email: 'email'}}, paper: {outside: 'office', send: {email: 'email'}}},
 }));
 fs.writeFileSync(`${top}/data/drover.json`, JSON.stringify({outside: {office: {task: 'Shred the file.'}}}));
