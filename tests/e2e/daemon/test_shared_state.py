@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # labels: long whole-build builds=test_queue_rounds builds=test_queue_trouble builds=test_queue_sim builds=test_queue
 # labels: builds=test_queue_order builds=test_queue_keep builds=test_queue_rollback builds=test_queue_undo
+# labels: builds=test_queue_upgrade
 """The queue in PostgreSQL: its unit tests, lost commits, standbys, refusals, and `drover state migrate`.
 
 test_shared_state.py BUILD [--long] [NAME...]. The kinds name the state's server.

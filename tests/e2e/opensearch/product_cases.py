@@ -4,6 +4,7 @@ import json
 
 from harness import INPUT, REFUSED, UNHEALTHY, ask, ask_json, same, serving, until
 from search_site import BY_AGE, NEW, OLD, OPENSEARCH, case, make_documents
+from subject_maps import review
 
 ANN = "ann@example.com"
 
@@ -55,7 +56,7 @@ def erase(site, places, code=0):
     (site.data / "subject-map.yaml").write_text(json.dumps(
         {"version": 3, "identities": ["email"], "stores": {"search": site.url},
          "places": {name: {"store": "search", **place} for name, place in places.items()}}))
-    site.drover("subject", "review", code=code)
+    review(site.data, site.data / "subject-map.yaml", variables=site.variables)
     site.drover("subject", "erase", f"email={ANN}", "--yes", code=code)
     return json.loads(next(site.data.glob("certificates/op-*.json")).read_text())
 
