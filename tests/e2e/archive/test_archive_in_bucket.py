@@ -21,6 +21,7 @@ from xml.etree import ElementTree
 
 import paths  # noqa: F401
 from sql_site import open_site
+from subject_maps import review
 from redis_site import Site as RedisSite
 from s3_client import s3_server, send, why_no_bucket
 from tcp_proxy import Rule, TcpProxy
@@ -496,6 +497,7 @@ def what_object_lock_keeps_is_reported_until_it_is_gone(db):
             json.dump({"version": 3, "identities": ["user"], "stores": {"app": db.url},
                        "links": {"app": [{"unrelated": f"{table}c.up"}]},
                        "places": {f"{table}c": {"store": "app", "find": [{"id": "user"}]}}}, file)
+        review(f"{db.data}-review", file.name)
         db.drover("subject", "erase", "--map", file.name, "user=7", "--yes")
         db.drover("subject", "finalize", "4", "--yes", code=REFUSED)
         [erasure] = ask(db, "subject", "list")["erasures"]
