@@ -7,6 +7,10 @@ from labels import find_tests
 
 TABLES = r"src/(tables|shard_admin|adapters/(sharded|manticore|postgres_mysql/shard))/|tests/(e2e/)?tables/"
 COLLECTIONS = r"src/(collections/|raft/|api/(catalog|grpc))|api/proto/|tests/(e2e/)?(collections|raft)/"
+BATCHES = r"src/(store|engine/step)/"
+MONGODB = rf"src/(adapters|jobs)/mongodb/|tests/e2e/mongodb/|{BATCHES}"
+OPENSEARCH = rf"src/(adapters/opensearch|net/service)/|tests/e2e/opensearch/|{BATCHES}"
+HISTORY = r"src/engine/(history|queue)/|tests/e2e/history/"
 BUILD = r"CMakeLists\.txt|tools/versions\.sh|tests/builds\.py"
 
 
@@ -16,7 +20,10 @@ def find_rules():
     threaded = [f"tests/{test.name}" for test in tests] + [file for test in tests for file in test.values("threads")]
     return [("tsan ", "|".join(map(re.escape, filter(None, threaded)))),
             ("(plain|asan) (e2e/)?tables/", TABLES),
-            ("(plain|asan) (e2e/)?(collections|raft)/", COLLECTIONS)]
+            ("(plain|asan) (e2e/)?(collections|raft)/", COLLECTIONS),
+            ("plain e2e/mongodb/", MONGODB),
+            ("plain e2e/opensearch/", OPENSEARCH),
+            ("plain e2e/history/test_long_history", HISTORY)]
 
 
 def choose(runs, changed):
