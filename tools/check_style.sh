@@ -20,6 +20,7 @@ LC_ALL=C awk '
         if (body && FNR - body > 72) complain(body, "function of " (FNR - body - 1) " lines (70 at most)")
         body = 0
     }
+    /\[\] *[)=] *[{][}]/ { complain(FNR, "this array has no element") }
     FILENAME !~ /^src\// { next }
     /(^|[^_a-zA-Z])(malloc|calloc|realloc|strdup|strndup|asprintf) *\(/ && !/^ *(\/?\*|\/\/)/ &&
         FILENAME !~ /\/base\/mem\.c$/ { complain(FNR, "allocate through base/mem.h") }
@@ -52,7 +53,7 @@ LC_ALL=C awk '
         in_comment = sub(/\/\*.*/, "", code)
     }
     code ~ /(^|[^_a-zA-Z0-9])NULL([^_a-zA-Z0-9]|$)/ { complain(FNR, "write nullptr") }
-    code ~ /[{]0[}]/ { complain(FNR, "write {}") }
+    code ~ /[{]0[}]/ && code !~ /\[\]/ { complain(FNR, "write {}") }
     /^#ifndef DR_[A-Z0-9_]*_H$/ { complain(FNR, "use #pragma once") }
     { previous = $0 }
     /^extern [^"(]*[;=]/ && !/^extern const / { complain(FNR, "no extern variables") }

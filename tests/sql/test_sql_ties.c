@@ -42,7 +42,7 @@ static struct result prove(enum dr_dialect dialect, const char *term, struct dr_
                                        .name = "threads",
                                        .column = columns,
                                        .column_count = 2,
-                                       .key = {1, (uint32_t[]){}}};
+                                       .key = {1, (uint32_t[]){0}}};
     DR_AUTO(json) json_t *links = json_array();
     const char *const family[][3] = {{"messages", "threads", "thread_id"},
                                      {"likes", "messages", "message_id"}};
