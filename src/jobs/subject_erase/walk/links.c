@@ -495,7 +495,7 @@ static void choose_read(struct subject_search *s)
         for (size_t k = 0; site->table != nullptr && k < s->site_count; k++) {
             site->is_read = site->is_read || (k != i && s->site[k]->table == site->table);
         }
-        for (size_t k = 0; k < s->link_count; k++) {
+        for (size_t k = 0; site->table != nullptr && k < s->link_count; k++) {
             site->is_related = site->is_related || s->link[k]->table == site->table;
             /* An update archives only the references that are declared. */
             site->is_read |= s->link[k]->child == site && !s->link[k]->is_declared &&
