@@ -10,7 +10,6 @@ import subprocess
 import sys
 
 import paths  # noqa: F401
-import prose
 from harness import DROVER, run_each, same, scratch_folder
 from page import PATHS, ROOT, Page, code_in
 
@@ -75,7 +74,8 @@ def a_stale_page_fails_the_check_and_is_written_again(folder):
                               capture_output=True, text=True, check=False)
 
     same([tool("--check").returncode, tool().returncode, tool("--check").returncode], [1, 0, 0])
-    same({path.name for path in pathlib.Path(folder).iterdir()}, {path.name for path in prose.GENERATED})
+    generated = {path.name for path in ROOT.glob("docs/**/*.md") if Page(path).is_generated}
+    same({path.name for path in pathlib.Path(folder).iterdir()}, generated)
     edited = pathlib.Path(folder, "map-keys.md")
     edited.write_text("old")
     refusal = tool("--check")

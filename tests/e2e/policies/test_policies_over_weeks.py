@@ -156,7 +156,7 @@ class Nights:
         for name, words in (("orders", ("shop", "--table", "orders", *where)),
                             ("events", ("tracker", "--table", "events", *where)),
                             ("builds", ("tracker", "--table", "builds", *where)),
-                            ("logs", ("logs", "--database", "app", "--collection", "logs", "--filter",
+                            ("logs", ("logs", "--database", "app", "--table", "logs", "--filter",
                                       json.dumps({"owner": HELD_OWNER}))),
                             ("carts", ("cache", "--match", f"cart:{HELD_OWNER}:*"))):
             self.command("legal-hold", *(("add", name, "--url", *words) if is_adding else ("release", name)),
