@@ -248,7 +248,8 @@ def a_written_map_names_the_command_that_reviews_it(s):
     assert "Ann's draft.yaml" in s.paste(drafted, "subject review", code=UNHEALTHY)  # it has a question
     old = s.write_map(is_old=True)
     converted = s.there("subject", "convert", "--map", old, "--output", "new.yaml")
-    assert "new.yaml" in converted and old not in converted
+    review = suggested(converted, "subject review")  # after the new map has taken the old one's place
+    assert "new.yaml" in converted and old in review and "new.yaml" not in review
 
 
 @case
