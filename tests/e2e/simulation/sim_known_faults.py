@@ -3,10 +3,11 @@
 
 Each has the name of its violation, and the engine and the moves that show it. A test plays those moves, and fails once
 the fault is gone."""
-from sim_jobs import ERASURES, HOLDS, PURGES
-from sim_steps import KILLS, add_hold, erase, purge, roll_back
+from sim_jobs import ERASURES, FAMILY_PURGES, HOLDS, MASKS, PURGES
+from sim_steps import KILLS, add_hold, erase, mask, prune, purge, purge_with_children, restore_a_row, roll_back
 
 KILL_BEFORE_THE_DELETE = next(kill for kill in KILLS if "erase.begun" in kill)
+KILL_AT_THE_SECOND_FRAME = next(kill for kill in KILLS if kill.startswith("archive.put.synced@2="))
 
 KNOWN_FAULTS = {
     # The account has stayed without its addresses, so it looks like a newcomer's with the same id.
@@ -20,4 +21,19 @@ KNOWN_FAULTS = {
         (purge, {"job": PURGES[0], "way": KILL_BEFORE_THE_DELETE}),
         (purge, {"job": PURGES[0], "way": None}),
         (roll_back, {"which": 1, "way": None})]),
+
+    # A rollback counts anew. The row is rightly left alone, but the totals no longer say that it was put back once.
+    "a rollback forgets the restore of a row that was deleted again": ("sqlite", [
+        (purge, {"job": PURGES[0], "way": None}),
+        (restore_a_row, {"which": 0, "row": 0, "way": None}),
+        (purge, {"job": PURGES[0], "way": None}),
+        (roll_back, {"which": 1, "way": None})]),
+
+    # The purge was killed before it deleted a row. Pruning removes its record, and leaves its archive's folder.
+    "health shows orphaned_archives without cause": ("sqlite", [
+        (purge_with_children, {"job": FAMILY_PURGES[2], "way": KILL_AT_THE_SECOND_FRAME}),
+        (roll_back, {"which": 0, "way": None}),
+        (mask, {"job": MASKS[1], "way": None}),
+        (roll_back, {"which": 0, "way": None}),
+        (prune, {"back": 0, "way": None})]),
 }

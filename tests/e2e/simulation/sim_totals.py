@@ -27,6 +27,12 @@ class Expected:
         # A rollback counts anew, and leaves out a restored row whose person has been erased since.
         self.recounted = {(each.source, key) for each in model.operations
                           if each.source and each.source.is_rolling_back and model.erasures() for key in each.scope}
+        # For a known fault: the restored rows that a later operation has changed, and how many each count has.
+        self.taken_again = {(each.source, change.key) for number, each in enumerate(model.operations)
+                            if each.source and each.source.is_rolling_back
+                            for later in model.operations[number + 1:] if later.job
+                            for change in later.changes if change.key in each.scope}
+        self.forgotten = collections.Counter()
         for operation in model.operations:
             if operation.job:
                 self.add(operation, operation.is_unfinished() or operation in is_restoring)
@@ -51,6 +57,7 @@ class Expected:
                 may_be_missed = change.has_new_stamp or (operation, change.key) in self.recounted
                 self.least.update({items: 1, put_back: int(change.is_undone and not may_be_missed)})
                 self.most.update({items: 1, put_back: int(change.is_undone or change.was_in_place)})
+                self.forgotten[put_back] += change.is_undone and (operation, change.key) in self.taken_again
 
 
 def read_totals(history, query):
@@ -79,6 +86,8 @@ def check_query(history, query):
     for key in sorted(found.keys() | expected.most.keys()):
         if key[0] not in expected.unknown and not expected.least[key] <= found[key] <= expected.most[key]:
             name = "the totals are wrong" if key[2] == "items" else "the totals of what is put back are wrong"
+            if 0 < expected.least[key] - found[key] <= expected.forgotten[key]:
+                name = "a rollback forgets the restore of a row that was deleted again"
             detail = f"{key} is {found[key]}, not {expected.least[key]} to {expected.most[key]}"
             history.reports.fail(words, 5, name, detail)
 
