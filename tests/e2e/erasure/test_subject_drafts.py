@@ -360,14 +360,14 @@ def a_review_stops_a_place(site):
 
 
 @case("sqlite")
-def a_daemon_neither_holds_nor_erases_by_a_guess(site):
+def a_daemon_holds_the_rows_of_a_guess_and_erases_none(site):
     db, values = draft_of(site, "served", """CREATE TABLE customer (id int PRIMARY KEY, email text);
         CREATE TABLE cart (id int PRIMARY KEY, customer_id int);
         INSERT INTO customer VALUES (1, 'ann@home'), (2, 'bob@home'); INSERT INTO cart VALUES (3, 1), (4, 2);""")
     save(site.home, "data/subject-map.json", values)
     with Folder(DROVER, site.home).daemon("--data", f"{site.home}/data", "--no-catalog") as port:
         hold = ask_json(port, "/legal-holds", {"name": "case", "reason": "x", "person": {"email": "bob@home"}})
-        assert hold["items"] == 1 and "cart" in str(hold["warnings"]), hold
+        same(hold["items"], 2, "Bob and his cart")
         ask_json(port, "/erasures", {"people": {"email": "ann@home"}})
         until(lambda: ask_json(port, "/erasures/1")["status"] == "done")
     assert not json.loads(pathlib.Path(site.home, "data/certificates/op-1.json").read_text())["verified"]
