@@ -3,11 +3,10 @@
 
 Each has the name of its violation, and the engine and the moves that show it. A test plays those moves, and fails once
 the fault is gone."""
-from sim_jobs import ERASURES, FAMILY_PURGES, HOLDS, MASKS, PURGES
-from sim_steps import KILLS, add_hold, erase, mask, prune, purge, purge_with_children, restore_a_row, roll_back
+from sim_jobs import ERASURES, HOLDS, PURGES
+from sim_steps import KILLS, add_hold, erase, purge, restore_a_row, roll_back
 
 KILL_BEFORE_THE_DELETE = next(kill for kill in KILLS if "erase.begun" in kill)
-KILL_AT_THE_SECOND_FRAME = next(kill for kill in KILLS if kill.startswith("archive.put.synced@2="))
 
 KNOWN_FAULTS = {
     # The account has stayed without its addresses, so it looks like a newcomer's with the same id.
@@ -28,12 +27,4 @@ KNOWN_FAULTS = {
         (restore_a_row, {"which": 0, "row": 0, "way": None}),
         (purge, {"job": PURGES[0], "way": None}),
         (roll_back, {"which": 1, "way": None})]),
-
-    # The purge was killed before it deleted a row. Pruning removes its record, and leaves its archive's folder.
-    "health shows orphaned_archives without cause": ("sqlite", [
-        (purge_with_children, {"job": FAMILY_PURGES[2], "way": KILL_AT_THE_SECOND_FRAME}),
-        (roll_back, {"which": 0, "way": None}),
-        (mask, {"job": MASKS[1], "way": None}),
-        (roll_back, {"which": 0, "way": None}),
-        (prune, {"back": 0, "way": None})]),
 }

@@ -8,7 +8,8 @@ constexpr int OPS_PER_SLICE = 128;
 constexpr int STEPS_PER_SLICE = 10000;
 
 /* Ended, old, nothing left to clean up, and no archive that could still bring data back. An erase
- * step that has begun may have erased more than it has counted. */
+ * step that has begun may have erased more than it has counted, and a runner's step may have put
+ * its keys into the archive. */
 /* An atomic operation that was stopped half way still holds what it has begun. A rollback must know
  * an archive's restores, and what ran after its items came back (later.h), so those stay too.
  * So does an operation of which expiry has still to remove something from a bucket. An erasure
@@ -18,7 +19,8 @@ constexpr int STEPS_PER_SLICE = 10000;
     "ended_at>0 AND ended_at<?1 AND (archive_days=0 OR archive_expired=1 OR "                      \
     "(items_done+items_conflict+items_misfit+items_damaged=0 AND "                                 \
     "(manifest_ended_at IS NULL OR NOT EXISTS(SELECT 1 FROM steps s WHERE s.id>=first_step AND "   \
-    "s.id<first_step+operations.steps AND s.kind={kind_erase} AND s.lease_token>0))))"             \
+    "s.id<first_step+operations.steps AND s.kind IN ({kind_erase},{kind_copy})"                    \
+    " AND s.lease_token>0))))"                                                                     \
     " AND NOT EXISTS(SELECT 1 FROM operations p WHERE p.id=operations.parent_id)"                  \
     " AND NOT EXISTS(SELECT 1 FROM erasures e WHERE e.op_id=operations.id AND (e.closed_at=0 OR"   \
     " (e.verdict={unverified} AND e.covered_by=0)))"                                               \
