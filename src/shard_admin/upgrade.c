@@ -34,6 +34,19 @@ static json_t *read_create(const char **text, bool is_publish, struct dr_arena *
     return dr_manticore_encode(&c);
 }
 
+/* The field that a form's placeholder stands for. */
+static const char **field_of(struct dr_manticore_command *c, char placeholder)
+{
+    switch (placeholder) {
+    case 'c':
+        return &c->cluster;
+    case 't':
+        return &c->table;
+    default:
+        return &c->at;
+    }
+}
+
 /* Fills in the fields of *c when the first line of `text` has the form of its verb. */
 static bool match_form(const char *text, struct dr_arena *a, struct dr_manticore_command *c)
 {
@@ -45,7 +58,7 @@ static bool match_form(const char *text, struct dr_arena *a, struct dr_manticore
             continue;
         }
         form++;
-        const char **field = *form == 'c' ? &c->cluster : *form == 't' ? &c->table : &c->at;
+        const char **field = field_of(c, *form);
         const char *word = dr_arena_printf(a, "%.*s", (int)strcspn(text, " '\n"), text);
         if (*field != nullptr && strcmp(*field, word) != 0) {
             return false;

@@ -34,7 +34,9 @@ static const struct subject_site *find_caller(const struct subject_search *s,
             continue;
         }
         const size_t owners = count_listed(p->owners, r), mentions = count_listed(p->mentions, r);
-        if (role == CONVERT_OWNER ? owners > mentions : mentions > 0 && mentions >= owners) {
+        const bool is_owner = owners > mentions;
+        const bool is_mention = mentions > 0 && !is_owner;
+        if (role == CONVERT_OWNER ? is_owner : is_mention) {
             return s->site[i];
         }
     }
