@@ -41,6 +41,24 @@ places:
   addresses: {store: app, find: [{email: email}, {person_id: people.id}]}
   log: {store: app, find: [{email: email}, {email: addresses.email}]}
 """
+OLD_MAP = """\
+version: 2
+identities: [email, person_id]
+places:
+  people:
+    store: app
+    find: [{id: person_id}, {id: addresses.person_id}]
+    children:
+      orders: delete
+      comments: {action: delete, owners: [person_id]}
+      posts:
+        owners: [person_id]
+        mentions: [edited_by]
+        mask: {person_id: null, title: {text: erased}}
+        reason: others have replied
+  addresses: {store: app, find: [{email: email}, {person_id: people.id}]}
+  log: {store: app, find: [{email: email}, {email: addresses.email}]}
+"""
 MAP_WITH_LINKED_TABLES = """\
 version: 3
 identities: [email, person_id]

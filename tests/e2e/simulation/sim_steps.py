@@ -10,8 +10,8 @@ import json
 import shlex
 import signal
 
-from harness import BLOCKED, DONE, EARLY, INTERRUPTED, KILLED, NOT_FOUND, REFUSED, ROLLED_BACK, UNHEALTHY
-from sim_application import MAP_WITH_LINKED_TABLES, NAMES, POLICY, WRITES
+from harness import BLOCKED, DONE, EARLY, INPUT, INTERRUPTED, KILLED, NOT_FOUND, REFUSED, ROLLED_BACK, UNHEALTHY
+from sim_application import MAP_FILE, MAP_WITH_LINKED_TABLES, NAMES, OLD_MAP, POLICY, WRITES
 from sim_database import TEXT
 from sim_jobs import (ERASURES, FAMILY_PURGES, FILES, HOLDS, LINKED_PURGES, LIST_PURGE, MASKS, PURGES, UPDATES, File,
                       PolicyRun, Purge, PurgeElsewhere, Replay, equal, hold_elsewhere)
@@ -526,6 +526,25 @@ def begin_with_linked_tables(history):
     history.application.add_linked_tables()
     history.application.write_map(MAP_WITH_LINKED_TABLES)
     history.note_writes()
+    review_the_map(history)
+
+
+@step(3)
+def convert_an_old_map(history):
+    """The map is of version 2 for a while, as after an upgrade. A new erasure refuses it, and the holds by person
+    convert it before a purge. It means the same as MAP, and takes the tables that exist now for the person's."""
+    application = history.application
+    if "profiles" in history.database.columns:  # which only links can describe
+        return
+    application.write_map(OLD_MAP)
+    application.decided = set(history.database.columns)
+    answer = history.terminal.run(*ERASURES[0].words())
+    expect(history, answer, [INPUT], "an erasure with an old map")
+    history.conclude(answer)
+    run_job(history, PURGES[2], None)
+    answer = history.terminal.run("subject", "convert", "--output", "converted.yaml")
+    expect(history, answer, [DONE], "drover subject convert")
+    history.terminal.move("converted.yaml", MAP_FILE)
     review_the_map(history)
 
 

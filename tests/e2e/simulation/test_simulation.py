@@ -112,6 +112,26 @@ def known_faults_still_show(site):
             same((game.violation, name in game.passed), (None, True), name)
 
 
+@case("sqlite")
+def pruning_leaves_no_archive_of_a_purge_that_died_while_it_collected_keys(site):
+    back = sim_steps.roll_back, {"which": 0, "way": None}
+    kill = next(kill for kill in sim_steps.KILLS if kill.startswith("archive.put.synced@2="))
+    moves = [(sim_steps.purge_with_children, {"job": FAMILY_PURGES[2], "way": kill}), back,
+             (sim_steps.mask, {"job": MASKS[1], "way": None}), back, (sim_steps.prune, {"back": 0, "way": None})]
+    game = Game(site, moves, lambda name: False)
+    same(game.violation, None, game.script)
+
+
+@case("sqlite", long=("postgres",))
+def a_hold_by_person_outlasts_the_conversion_of_its_map(site):
+    hold, convert = (sim_steps.add_hold, {"hold": HOLDS[6]}), (sim_steps.convert_an_old_map, {})
+    erase = sim_steps.erase, {"job": ERASURES[0], "way": None}
+    release, finish = (sim_steps.release_hold, {"back": 0}), (sim_steps.finish_an_erasure, {"way": None})
+    for moves in [hold, convert, erase, release, finish], [hold, erase, convert, release, finish]:
+        game = Game(site, moves, lambda name: False)
+        same(game.violation, None, game.script)
+
+
 @case("sqlite", "postgres", long=("mariadb",))
 def every_file_meets_kills_holds_and_rollbacks(site):
     """The seeds of the short form draw few of them."""
