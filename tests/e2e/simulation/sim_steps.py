@@ -79,7 +79,7 @@ def expect(history, answer, codes, name, invariant=5):
 def fault_of(history, way):
     """One operation at a time is interrupted, or the model could not tell whose work a daemon does."""
     is_alone = not history.terminal.has_daemon() and not history.model.unfinished()
-    return way if way in KILLS + TIER_KILLS and is_alone else None
+    return way if way and way.endswith("=kill") and is_alone else None
 
 
 # Jobs
