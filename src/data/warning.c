@@ -7,6 +7,7 @@
 #include "base/json_build.h"
 #include "base/secret.h"
 #include "base/str.h"
+#include "base/words.h"
 
 constexpr int WARNINGS_MAX = 1000;
 constexpr size_t TEXT_BYTES = 4096;
@@ -17,9 +18,16 @@ struct dr_warnings {
     size_t count;
 };
 
+#define X(code, name, risk, lifetime, is_hint) static_assert(DR_RISK_##risk != DR_RISK_LOSS);
+DR_WARNING_MAP(X)
+#undef X
+
 static const struct dr_warning_type types[DR_WARNING_CODE_COUNT] = {
+#define X(code, name, lifetime) {name, DR_RISK_LOSS, DR_LASTS_##lifetime, false},
+    DR_LOSS_MAP(X)
+#undef X
 #define X(code, name, risk, lifetime, is_hint) {name, DR_RISK_##risk, DR_LASTS_##lifetime, is_hint},
-    DR_WARNING_MAP(X)
+        DR_WARNING_MAP(X)
 #undef X
 };
 
@@ -75,6 +83,7 @@ void dr_warnings_add(struct dr_warnings *list, const struct dr_warning *w)
                                         .text = keep(list->arena, w->text),
                                         .collection = keep(list->arena, w->collection),
                                         .accept = keep(list->arena, w->accept),
+                                        .is_accepted = w->is_accepted,
                                         .policy = keep(list->arena, w->policy),
                                         .cited = w->cited};
         append(list, dr_arena_memdup(list->arena, &copy, sizeof copy));
@@ -100,12 +109,13 @@ static struct dr_warning *add_once(struct dr_warnings *list, struct dr_warning a
     dr_cited_take(&added.cited, text);
     make_valid(text);
     added.text = text;
-    if (list->count >= WARNINGS_MAX) {
+    if (list->count >= WARNINGS_MAX && added.accept == nullptr) {
         added =
             (struct dr_warning){.code = DR_WARN_OTHER, .text = "further warnings are not shown"};
     }
     for (struct dr_warning *w = list->first; w != nullptr; w = w->next) {
-        if (strcmp(w->text, added.text) == 0) {
+        if (strcmp(w->text, added.text) == 0 &&
+            (added.accept == nullptr || dr_is_same_text(w->accept, added.accept))) {
             return w;
         }
     }
@@ -129,6 +139,19 @@ void dr_warn_from(struct dr_warnings *list, enum dr_warning_code code,
     va_list args;
     va_start(args, fmt);
     (void)add_once(list, (struct dr_warning){.code = code, .cited = *cited}, fmt, args);
+    va_end(args);
+}
+
+void dr_warn_again(struct dr_warnings *list, const struct dr_warning *w, const char *fmt, ...)
+{
+    const struct dr_warning copy = {.code = w->code,
+                                    .is_hint = w->is_hint,
+                                    .accept = w->accept,
+                                    .is_accepted = w->is_accepted,
+                                    .cited = w->cited};
+    va_list args;
+    va_start(args, fmt);
+    (void)add_once(list, copy, fmt, args);
     va_end(args);
 }
 
@@ -168,10 +191,11 @@ static json_t *record_json(const struct dr_warning *w)
     static const char *const risks[] = {"loss", "leftover", "service", "none"};
     static const char *const lifetimes[] = {"job", "plan", "run", "undo"};
     const struct dr_warning_type *type = &types[w->code];
-    return json_pack("{s:s, s:s, s:s?, s:s, s:s, s:b, s:s*, s:s*, s:o*}", "code", type->name,
+    return json_pack("{s:s, s:s, s:s?, s:s, s:s, s:b, s:s*, s:o*, s:s*, s:o*}", "code", type->name,
                      "message", w->text, "collection", w->collection, "risk", risks[type->risk],
                      "lifetime", lifetimes[type->lifetime], "hint", w->is_hint, "accept", w->accept,
-                     "policy", w->policy, "job_keys", dr_cited_to_json(&w->cited));
+                     "accepted", w->is_accepted ? json_true() : nullptr, "policy", w->policy,
+                     "job_keys", dr_cited_to_json(&w->cited));
 }
 
 json_t *dr_warning_json(enum dr_warning_code code, json_t *text)
@@ -207,6 +231,7 @@ void dr_warnings_add_json(struct dr_warnings *list, const json_t *records)
                                .text = dr_json_get_string(record, "message"),
                                .collection = dr_json_get_text(record, "collection"),
                                .accept = dr_json_get_text(record, "accept"),
+                               .is_accepted = dr_json_get_flag(record, "accepted"),
                                .policy = dr_json_get_text(record, "policy")};
         dr_cited_add_json(&w.cited, json_object_get(record, "job_keys"));
         dr_warnings_add(list, &w);

@@ -23,22 +23,25 @@ enum dr_lifetime {
     DR_LASTS_UNDO, /* the same, and until the undo ends; a rollback shows it again */
 };
 
+/* What may lose data or give a wrong result. It is never a warning: only decision.h takes these
+ * codes. Code, name and lifetime. */
+#define DR_LOSS_MAP(X)                                                                             \
+    X(SELECTS_MORE, "selects_more", JOB)                                                           \
+    X(PLACEHOLDER_TIMES, "placeholder_times", PLAN)                                                \
+    X(NOT_CHECKED_AGAIN, "not_checked_again", RUN)                                                 \
+    X(AMBIGUOUS_INPUT, "ambiguous_input", JOB)                                                     \
+    X(UNCHOSEN_ROWS, "unchosen_rows", PLAN)                                                        \
+    X(DOUBTFUL_PERSON, "doubtful_person", PLAN)                                                    \
+    X(DATA_AT_RISK, "data_at_risk", PLAN)                                                          \
+    X(IDLE_GUARD, "idle_guard", JOB)                                                               \
+    X(INCOMPLETE_UNDO, "incomplete_undo", UNDO)                                                    \
+    X(NULLABLE_KEY, "nullable_key", RUN)                                                           \
+    X(HIDDEN_CHILDREN, "hidden_children", RUN)
+
 /* Code, name, risk, lifetime, and whether it is a hint. A healthy job may have a hint every night,
  * so only terminals and dry runs show hints. Warnings are sorted in the order of these rows. */
 #define DR_WARNING_MAP(X)                                                                          \
-    X(SELECTS_MORE, "selects_more", LOSS, JOB, false)                                              \
-    X(PLACEHOLDER_TIMES, "placeholder_times", LOSS, PLAN, false)                                   \
-    X(NOT_CHECKED_AGAIN, "not_checked_again", LOSS, RUN, false)                                    \
-    X(AMBIGUOUS_INPUT, "ambiguous_input", LOSS, JOB, false)                                        \
-    X(UNCHOSEN_ROWS, "unchosen_rows", LOSS, PLAN, false)                                           \
-    X(DOUBTFUL_PERSON, "doubtful_person", LOSS, PLAN, false)                                       \
-    X(DATA_AT_RISK, "data_at_risk", LOSS, PLAN, false)                                             \
-    X(IDLE_GUARD, "idle_guard", LOSS, JOB, false)                                                  \
-    X(INCOMPLETE_UNDO, "incomplete_undo", LOSS, UNDO, false)                                       \
-    X(UNUSED_GUARD, "unused_guard", LOSS, JOB, true)                                               \
-    X(TAKES_ALL, "takes_all", LOSS, PLAN, true)                                                    \
-    X(NULLABLE_KEY, "nullable_key", LOSS, RUN, true)                                               \
-    X(HIDDEN_CHILDREN, "hidden_children", LOSS, RUN, true)                                         \
+    X(TAKES_ALL, "takes_all", SERVICE, PLAN, false)                                                \
     X(REFERENCED_ROWS, "referenced_rows", LEFTOVER, PLAN, false)                                   \
     X(TABLES_LEFT, "tables_left", LEFTOVER, PLAN, false)                                           \
     X(ITEMS_STAY, "items_stay", LEFTOVER, PLAN, false)                                             \
@@ -54,6 +57,7 @@ enum dr_lifetime {
     X(NOT_YET_FOUND, "not_yet_found", LEFTOVER, PLAN, true)                                        \
     X(KEPT_AS_ASKED, "kept_as_asked", LEFTOVER, PLAN, true)                                        \
     X(TIER_OUTLASTS_ARCHIVE, "tier_outlasts_archive", LEFTOVER, JOB, true)                         \
+    X(ABOUT_UNDO, "about_undo", SERVICE, UNDO, false)                                              \
     X(TIER_SCHEMA, "tier_schema", SERVICE, PLAN, false)                                            \
     X(AFFECTS_APPLICATION, "affects_application", SERVICE, PLAN, false)                            \
     X(MISSING_PRIVILEGE, "missing_privilege", SERVICE, RUN, false)                                 \
@@ -69,16 +73,29 @@ enum dr_lifetime {
     X(ONLY_THIS_HOST, "only_this_host", SERVICE, JOB, true)                                        \
     X(HEALTH_UNWATCHED, "health_unwatched", SERVICE, RUN, true)                                    \
     X(PASSED_OVER, "passed_over", NONE, PLAN, false)                                               \
+    X(READ_AS, "read_as", NONE, JOB, false) /* how an input was understood */                      \
+    X(UNUSED_GUARD, "unused_guard", NONE, JOB, true)                                               \
     X(CHANGES_CERTIFICATE, "changes_certificate", NONE, PLAN, true)                                \
     X(SKIPPED, "skipped", NONE, PLAN, true)                                                        \
     X(ESTIMATED, "estimated", NONE, PLAN, true)                                                    \
     X(REMARK, "remark", NONE, PLAN, true)
 
-enum dr_warning_code {
-#define X(code, name, risk, lifetime, is_hint) DR_WARN_##code,
-    DR_WARNING_MAP(X)
+enum dr_loss_code {
+#define X(code, name, lifetime) DR_LOSS_##code,
+    DR_LOSS_MAP(X)
 #undef X
-        DR_WARNING_CODE_COUNT
+        DR_LOSS_CODE_COUNT
+};
+
+/* The numbers continue those of the losses, so that one list can hold both. */
+enum dr_warning_code {
+#define X(code, name, lifetime) DR_WARN_##code,
+    DR_LOSS_MAP(X)
+#undef X
+#define X(code, name, risk, lifetime, is_hint) DR_WARN_##code,
+        DR_WARNING_MAP(X)
+#undef X
+            DR_WARNING_CODE_COUNT
 };
 
 struct dr_warning_type {
@@ -96,6 +113,7 @@ struct dr_warning {
     const char *text;       /* valid UTF-8, without passwords */
     const char *collection; /* NULL: it is about the whole job */
     const char *accept;     /* the name by which a person must accept it first, or NULL */
+    bool is_accepted;       /* the job has recorded that decision */
     const char *policy;     /* the policy that it is about, or NULL */
     struct dr_cited_keys cited;
 };
@@ -112,6 +130,9 @@ struct dr_warning *dr_warn(struct dr_warnings *list, enum dr_warning_code code, 
 /* Like dr_warn, for a sentence that quotes another message. It keeps that one's cited keys. */
 void dr_warn_from(struct dr_warnings *list, enum dr_warning_code code,
                   const struct dr_cited_keys *cited, const char *fmt, ...) DR_PRINTF(4, 5);
+/* Adds `w` with another sentence, as when a part of a job passes it on to the whole. */
+void dr_warn_again(struct dr_warnings *list, const struct dr_warning *w, const char *fmt, ...)
+    DR_PRINTF(3, 4);
 /* Both add copies, without looking for repetitions. */
 void dr_warnings_add(struct dr_warnings *list, const struct dr_warning *w);
 void dr_warnings_add_all(struct dr_warnings *list, const struct dr_warnings *from);
@@ -120,8 +141,8 @@ void dr_warnings_sort(struct dr_warnings *list);
 /* "one; two" in the list's arena, or NULL if the list is empty. */
 const char *dr_warnings_join(const struct dr_warnings *list);
 
-/* [{"code", "message", "collection", "risk", "lifetime", "hint"}], some with "accept", "policy"
- * or "job_keys". */
+/* [{"code", "message", "collection", "risk", "lifetime", "hint"}], some with "accept",
+ * "accepted", "policy" or "job_keys". */
 json_t *dr_warnings_to_json(const struct dr_warnings *list);
 /* One such record, for a survey that reports in JSON. Releases `text`; NULL if that is NULL. */
 json_t *dr_warning_json(enum dr_warning_code code, json_t *text);

@@ -10,6 +10,7 @@ static const struct dr_option common[] = {
     {.key = "note", .safe_edit = DR_EDIT_ANY},
     {.key = "run_time", .safe_edit = DR_EDIT_ANY},
     {.key = "allow_scan", .safe_edit = DR_EDIT_ANY},
+    {.key = "accept", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_FEWER_ITEMS},
     {.key = "irreversible", .safe_edit = DR_EDIT_TURN_OFF},
     {.key = "whole_collection", .safe_edit = DR_EDIT_TURN_OFF},
     {},

@@ -5,6 +5,10 @@
 #include "engine/option.h"
 
 /* clang-format off */
+#define DR_OPTION_ACCEPT \
+    {"accept", "NAME", "record a decision that a refusal has asked for; may be repeated", \
+     DR_OPT_TEXT, .key = "accept", .is_many = true}
+
 #define DR_OPTIONS_GUARDS DR_OPTIONS_GUARDS_FOR(false)
 #define DR_OPTIONS_GUARDS_FOR(is_update) \
     {"irreversible", nullptr, "archive nothing: faster, and no rollback", DR_OPT_FLAG, \
@@ -12,7 +16,8 @@
     {"max-items", "N", "refuse when more than N items are selected", DR_OPT_U64, \
      .key = "max_items"}, \
     {"allow-scan", nullptr, "allow full scans", DR_OPT_FLAG, \
-     .key = "allow_scan"}
+     .key = "allow_scan"}, \
+    DR_OPTION_ACCEPT
 
 /* See dr_request_read_sql_consent. */
 #define DR_OPTIONS_SQL_CONSENT \

@@ -59,6 +59,14 @@ void dr_cli_note_line(struct dr_cli *c, int argc, const char *const *argv)
     }
 }
 
+static void add_acceptance(const json_t *refusal, struct dr_str *options)
+{
+    if (dr_json_get_text(refusal, "accept") != nullptr) {
+        dr_str_add(options, " --accept ");
+        dr_shell_add_word(options, dr_json_get_text(refusal, "accept"));
+    }
+}
+
 /* The options that lift the refusals, each after a space. False if the command lacks one. */
 static bool list_options(const struct dr_cli *c, struct dr_str *out)
 {
@@ -71,6 +79,7 @@ static bool list_options(const struct dr_cli *c, struct dr_str *out)
         } else if (key != nullptr) {
             return false;
         }
+        add_acceptance(json_array_get(c->refusals, i), out);
     }
     return true;
 }
@@ -79,7 +88,8 @@ static size_t count_keys(const json_t *refusals)
 {
     size_t count = 0;
     DR_JSON_EACH (refusal, refusals) {
-        count += dr_json_get_text(refusal, "key") != nullptr;
+        count += dr_json_get_text(refusal, "key") != nullptr ||
+                 dr_json_get_text(refusal, "accept") != nullptr;
     }
     return count;
 }
@@ -92,6 +102,11 @@ static void print_consequences(const struct dr_cli *c, bool has_options)
                   has_options ? "" : " to the job");
     DR_JSON_EACH (refusal, c->refusals) {
         const char *key = dr_json_get_text(refusal, "key");
+        const char *decision = dr_json_get_text(refusal, "accept");
+        if (decision != nullptr) {
+            (void)fprintf(stderr, has_options ? "  --accept %s\n" : "  \"%s\" under \"accept\"\n",
+                          decision);
+        }
         if (key == nullptr) {
             continue;
         }
@@ -116,18 +131,18 @@ static void print_command(const struct dr_cli *c, const struct dr_str *options, 
 }
 
 /* After its first line, the message has only as much of the list as fits. */
-static void print_listed(const struct dr_cli *c, const char *message, struct dr_str *line)
+static void print_listed(const struct dr_cli *c, const char *message,
+                         const struct dr_cited_keys *cited, struct dr_str *line)
 {
+    char text[DR_ERR_BYTES];
     DR_AUTO(str) struct dr_str options = {}, items = {}, warnings = {};
+    message = reword(c, message, cited, text);
     dr_cli_print_error("%.*s", (int)strcspn(message, "\n"), message);
     DR_JSON_EACH (one, c->refusals) {
         const bool is_warning = dr_json_get_flag(one, "warning");
         dr_str_addf(is_warning ? &warnings : &items, "%s %s\n", is_warning ? "warning:" : " ",
-                    dr_json_get_string(one, "message"));
-        if (dr_json_get_text(one, "accept") != nullptr) {
-            dr_str_add(&options, " --accept ");
-            dr_shell_add_word(&options, dr_json_get_text(one, "accept"));
-        }
+                    reword(c, dr_json_get_string(one, "message"), cited, text));
+        add_acceptance(one, &options);
     }
     dr_cli_write(dr_str_text(&items), stderr);
     dr_cli_write(dr_str_text(&warnings), stderr);
@@ -182,7 +197,7 @@ void dr_cli_print_failure(const struct dr_cli *c, enum dr_code code, const struc
     DR_AUTO(str) struct dr_str line = {};
     (void)fflush(stdout);
     if (dr_refusals_are_listed(c->refusals)) {
-        print_listed(c, message, &line);
+        print_listed(c, message, &err->cited, &line);
     } else {
         message = print_message(c, code, message, &err->cited, text);
         if (c->refusals != nullptr) {

@@ -30,6 +30,10 @@
 json_t *dr_child_job(const struct dr_request *parent, const json_t *given)
 {
     json_t *job = json_copy((json_t *)given);
+    json_t *accepted = json_object_get(parent->json, "accept");
+    if (accepted != nullptr) {
+        dr_json_put(&job, "accept", json_incref(accepted));
+    }
     if (!parent->irreversible && !dr_json_get_flag(job, "irreversible")) {
         dr_json_put(&job, "archive_days", json_integer(parent->archive_days));
     } else {

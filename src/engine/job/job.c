@@ -11,6 +11,7 @@
 #include "base/named.h"
 #include "base/url.h"
 #include "base/words.h"
+#include "data/decision.h"
 #include "engine/encryption/encryption.h"
 #include "engine/job/job_private.h"
 #include "engine/job/promise.h"
@@ -390,6 +391,23 @@ static enum dr_code make_plan(const struct dr_job_rules *rules, const struct dr_
     return check_commands(p, err);
 }
 
+/* A preview passes its decisions on to its parent, and the search for refusals lists them itself.
+ * After a refusal, the request's warnings are those of the whole plan. */
+static enum dr_code guard_decisions(struct dr_prepared *p, struct dr_err *err)
+{
+    struct dr_request *r = p->request;
+    if (r->is_preview || r->is_only_read || r->assumes_consent) {
+        return DR_OK;
+    }
+    struct dr_warnings *all = dr_plan_warnings(p->plan, r->arena);
+    const enum dr_code rc = dr_decisions_guard(all, r->json, err);
+    if (rc != DR_OK) {
+        r->warnings = all;
+        dr_wrap(err, "%s", p->plan->target);
+    }
+    return rc;
+}
+
 static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
                                     const struct dr_context *context, struct dr_prepared *p,
                                     enum dr_error_source *error_source_out, struct dr_err *err)
@@ -409,7 +427,8 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
     DR_TRY(check_not_retired(context, p, MAY_EXIST, err));
     DR_TRY(dr_protect_check_job(p->request, &rules->protect, err));
     DR_TRY(try_throttle_query(p, err));
-    return make_plan(rules, context, p, error_source_out, err);
+    DR_TRY(make_plan(rules, context, p, error_source_out, err));
+    return guard_decisions(p, err);
 }
 
 enum dr_code dr_job_plan(const struct dr_job_rules *rules, const struct dr_context *context,

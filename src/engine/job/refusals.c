@@ -14,8 +14,11 @@
 #include "base/json_build.h"
 #include "base/words.h"
 #include "data/consent.h"
+#include "data/decision.h"
 #include "data/warning.h"
 #include "engine/operation/show.h"
+#include "engine/plan/builder.h"
+#include "engine/plan/warnings.h"
 
 constexpr size_t LISTED_BYTES_MAX = DR_ERR_BYTES - 200;
 
@@ -130,16 +133,22 @@ static bool needs_children(const struct dr_prepared *p, struct dr_err *why)
     return true;
 }
 
+static json_t *listed_refusal(const struct dr_warning *w)
+{
+    const bool needs_action = w->accept != nullptr && !w->is_accepted;
+    const char *name = needs_action && w->accept[0] != '\0' ? w->accept : nullptr;
+    json_t *message =
+        dr_decision_is_open(w) ? json_sprintf("%s -- %s", name, w->text) : json_string(w->text);
+    return json_pack("{s:s, s:o, s:n, s:n, s:s?, s:b}", "code", dr_code_name(DR_REFUSED), "message",
+                     message, "key", "consequence", "accept", name, "warning", !needs_action);
+}
+
 json_t *dr_refusals_list(const struct dr_warnings *warnings)
 {
     json_t *list = json_array();
     for (const struct dr_warning *w = dr_warnings_first(warnings); w != nullptr; w = w->next) {
-        const char *name = dr_or_empty(w->accept)[0] == '\0' ? nullptr : w->accept;
         if (!w->is_hint) {
-            dr_json_push(&list,
-                         json_pack("{s:s, s:s, s:n, s:n, s:s?, s:b}", "code",
-                                   dr_code_name(DR_REFUSED), "message", w->text, "key",
-                                   "consequence", "accept", name, "warning", w->accept == nullptr));
+            dr_json_push(&list, listed_refusal(w));
         }
     }
     return list;
@@ -231,6 +240,18 @@ static bool lift_one(struct search *s, const struct dr_causes *causes, const str
     return false;
 }
 
+/* Adds the open decisions of the plan that has passed with all keys. */
+static void add_decisions(struct search *s, const struct dr_plan *plan)
+{
+    const struct dr_warnings *all = dr_plan_warnings(plan, plan->arena);
+    for (const struct dr_warning *w = dr_warnings_first(all); w != nullptr; w = w->next) {
+        if (dr_decision_is_open(w)) {
+            dr_cited_add_all(&s->first_error->cited, &w->cited);
+            dr_json_push(&s->refusals, listed_refusal(w));
+        }
+    }
+}
+
 /* The last key was refused with all the others in place, and the children are found first. */
 static void review_keys(struct search *s)
 {
@@ -279,7 +300,11 @@ json_t *dr_refusals_collect(const struct dr_job_rules *rules, const struct dr_co
     while (is_lifted) {
         DR_AUTO(prepared) struct dr_prepared next = {};
         struct dr_err why = {};
-        is_lifted = is_refused(&s, s.job, &next, &why) && lift_one(&s, next.request->causes, &why);
+        const bool has_passed = !is_refused(&s, s.job, &next, &why);
+        if (has_passed && next.plan != nullptr) {
+            add_decisions(&s, next.plan);
+        }
+        is_lifted = !has_passed && lift_one(&s, next.request->causes, &why);
     }
     if (s.has_many_tables) {
         review_keys(&s);
@@ -322,7 +347,10 @@ static void print_keyed(const json_t *refusals, size_t bytes_max, struct dr_str 
     for (size_t i = 0; i < json_array_size(refusals); i++) {
         const json_t *refusal = json_array_get(refusals, i);
         const char *key = dr_json_get_text(refusal, "key");
-        if (i > 0 && key == nullptr) {
+        if (dr_json_get_text(refusal, "accept") != nullptr) {
+            dr_str_addf(out, ". It then needs, under \"accept\": %s",
+                        dr_json_get_string(refusal, "message"));
+        } else if (i > 0 && key == nullptr) {
             dr_str_addf(out, ". It then fails: %s", dr_json_get_string(refusal, "message"));
         } else if (i > 0) {
             dr_str_addf(out, "%s \"%s\": true (%s)", i == 1 ? ". It then also needs" : " and", key,

@@ -9,10 +9,11 @@
  * a plan, and add `first` to the request's causes. Returns NULL if `first` is the only cause and no
  * key of the job lifts it. Otherwise returns [{"code", "message", "key", "consequence"}], which
  * starts with `first`. What no key lifts has null for its key, and is the first or the last.
- * "others" lists the further causes of a refusal, if any. One has a "kind" if its key needs that
- * kind of job. Blocks for up to two dry runs of dr_job_plan for each key. `first` gets the cited
- * keys of all causes. If it has no withheld text, it gets that of a further cause, whose message
- * dr_refusals_append will add to it. */
+ * Open
+ * decisions follow in the listed form. "others" lists the further causes of a refusal, if any. One
+ * has a "kind" if its key needs that kind of job. Blocks for up to two dry runs of dr_job_plan for
+ * each key. `first` gets the cited keys of all causes. If it has no withheld text, it gets that of
+ * a further cause, whose message dr_refusals_append will add to it. */
 json_t *dr_refusals_collect(const struct dr_job_rules *rules, const struct dr_context *context,
                             struct dr_prepared *p, struct dr_err *first);
 /* The form for DR_CONSENT_LISTED. None has a key; each has "accept", a name or null, and "warning",

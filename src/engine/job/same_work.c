@@ -23,7 +23,7 @@
 static bool defines_work(const char *key)
 {
     static const char others[] = "store tuning drift max_items archive_days irreversible replicas "
-                                 "whole_collection again status_database "
+                                 "whole_collection accept again status_database "
                                  "hold_days hold_until";
     static const char consent[] = "allow_";
     return !dr_is_listed(key, others) && strncmp(key, consent, sizeof consent - 1) != 0 &&

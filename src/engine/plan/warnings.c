@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/json_build.h"
+#include "data/decision.h"
 #include "engine/plan/columns.h"
 #include "engine/plan/plan_private.h"
 
@@ -41,10 +42,7 @@ struct dr_warnings *dr_plan_warnings(const struct dr_plan *p, struct dr_arena *a
     for (uint32_t i = 0; i < p->part_count; i++) {
         add_valid(list, p->part[i]->warnings, p->part[i]->collection, p->part[i]->steps > 0);
     }
-    /* It has no remedy, so it is said once and not every night. */
-    for (struct dr_warning *w = dr_warnings_first(list); w != nullptr; w = w->next) {
-        w->is_hint |= w->code == DR_WARN_NOT_CHECKED_AGAIN && p->request->earlier_items > 0;
-    }
+    dr_decisions_mark(list, p->request->json);
     dr_warnings_sort(list);
     return list;
 }
@@ -84,15 +82,24 @@ static bool is_advice(const struct dr_warning *w)
     return w->is_hint && dr_warning_type(w->code)->risk >= DR_RISK_SERVICE;
 }
 
+static const char *label_of(const struct dr_warning *w)
+{
+    if (w->is_accepted && w->is_hint) {
+        return "accepted: ";
+    }
+    if (!is_advice(w)) {
+        return "warning: ";
+    }
+    return dr_warning_type(w->code)->risk == DR_RISK_NONE ? "note: " : "hint: ";
+}
+
 /* Neighbours with the same sentence share a line. Returns the warning after them. */
 static const struct dr_warning *print_line(const struct dr_warning *first, bool names_collections,
                                            struct dr_str *out)
 {
     const struct dr_warning *w = first;
     size_t count = 0;
-    dr_str_add(out, !is_advice(w)                                    ? "warning: "
-                    : dr_warning_type(w->code)->risk == DR_RISK_NONE ? "note: "
-                                                                     : "hint: ");
+    dr_str_add(out, label_of(w));
     do {
         if (names_collections && w->collection != nullptr && count++ < COLLECTIONS_NAMED_MAX) {
             dr_str_add(out, count > 1 ? ", " : "");

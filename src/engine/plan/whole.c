@@ -16,6 +16,7 @@
 #include <string.h>
 
 #include "base/json_build.h"
+#include "base/words.h"
 #include "data/warning.h"
 #include "engine/plan/by_time.h"
 #include "engine/plan/nightly.h"
@@ -43,8 +44,7 @@ static bool has_warned_of_all(const json_t *summary)
 {
     DR_JSON_EACH (warning, json_object_get(summary, "warnings")) {
         const char *code = dr_json_get_string(warning, "code");
-        if (strcmp(code, dr_warning_type(DR_WARN_TAKES_ALL)->name) == 0 ||
-            strcmp(code, dr_warning_type(DR_WARN_DATA_AT_RISK)->name) == 0) {
+        if (dr_is_listed(code, "takes_all data_at_risk")) {
             return true;
         }
     }
@@ -207,9 +207,11 @@ static void warn_of_all(const struct dr_plan *p, const struct dr_collection *c, 
         return;
     }
     const bool empties = is_sure && !keeps_items && !do_some_stay;
-    dr_warn(p->warnings, is_expected ? DR_WARN_TAKES_ALL : DR_WARN_DATA_AT_RISK,
-            "this %s everything in %s%s; check that nothing there should stay",
-            is_sure ? "selects" : "may select", c->name, empties ? " and leaves it empty" : "");
+    struct dr_warning *w =
+        dr_warn(p->warnings, DR_WARN_TAKES_ALL,
+                "this %s everything in %s%s; check that nothing there should stay",
+                is_sure ? "selects" : "may select", c->name, empties ? " and leaves it empty" : "");
+    w->is_hint = is_expected;
     if (empties && !is_expected) {
         (void)json_array_append_new(p->emptied, json_string(c->name));
     }

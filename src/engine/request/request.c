@@ -22,6 +22,7 @@ constexpr size_t ARENA_BLOCK_BYTES = 4096;
 constexpr int URL_BYTES_MAX = 4096;
 constexpr int64_t RUN_TIME_S_MAX = 365 * 24 * 3600;
 constexpr int ARCHIVE_DAYS_MAX = 3650;
+constexpr int ACCEPTED_MAX = 10000;
 constexpr int DRIFT_MAX = 1000;
 constexpr size_t PATH_BYTES = 512;
 constexpr size_t SHOWN_BYTES = 64;
@@ -151,6 +152,18 @@ static void read_note(struct dr_jr *jr, struct dr_request *r)
     r->note = dr_arena_strdup(r->arena, dr_secret_hide(note, strlen(note), shown, sizeof shown));
 }
 
+static void check_accepted(struct dr_jr *jr)
+{
+    const json_t *names = nullptr;
+    (void)dr_jr_array(jr, "accept", false, ACCEPTED_MAX, &names);
+    for (size_t i = 0; jr->rc == DR_OK && i < json_array_size(names); i++) {
+        if (!json_is_string(json_array_get(names, i))) {
+            jr->rc = dr_fail(jr->err, DR_INPUT, "%s.accept[%zu]: expected the name of a decision",
+                             jr->path, i);
+        }
+    }
+}
+
 static void read_tuning(struct dr_jr *jr, struct dr_request *r)
 {
     dr_tuning_default(&r->tuning);
@@ -195,6 +208,7 @@ static void read_common(struct dr_jr *jr, struct dr_request *r)
     uint64_t days = DR_ARCHIVE_DAYS_DEFAULT;
     (void)dr_jr_span(jr, "archive_days", false, DR_DAY_MS, 1, ARCHIVE_DAYS_MAX, &days);
     r->archive_days = r->irreversible ? 0 : (uint32_t)days;
+    check_accepted(jr);
     read_note(jr, r);
     read_tuning(jr, r);
 }

@@ -50,6 +50,7 @@ job:
   database: {<<: *text, description: the database or schema}
   allow_scan: {<<: *flag, description: accept a plan that reads everything}
   whole_collection: {<<: *flag, description: accept a selection that matches every item}
+  accept: {type: array, items: *text, description: the names of decisions that a refusal has asked for}
   irreversible: {<<: *flag, description: keep no archive and allow no rollback}
   archive_days: {<<: *span, description: how long a rollback is possible (default 30)}
   max_items: {<<: *count, description: refuse a larger plan and pause at this count}

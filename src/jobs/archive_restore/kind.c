@@ -22,6 +22,7 @@ static const struct dr_option options[] = {
     {"max-items", "N", "refuse when more than N items are selected", DR_OPT_U64,
      .key = "max_items"},
     {"note", "TEXT", "a remark that is stored with the operation", DR_OPT_TEXT, .key = "note"},
+    DR_OPTION_ACCEPT,
     DR_OPTIONS_REPORT,
     DR_OPTIONS_IDEMPOTENCY,
     DR_OPTIONS_SPEED,

@@ -227,7 +227,7 @@ static void take_findings(struct planning *g, const char *title, const struct dr
     for (const struct dr_warning *w = dr_warnings_first(dr_plan_warnings(child, p->arena));
          w != nullptr; w = w->next) {
         if (!w->is_hint) {
-            dr_warn_from(p->warnings, w->code, &w->cited, "%s", w->text);
+            dr_warn_again(p->warnings, w, "%s", w->text);
         }
     }
     if (child->about != nullptr && child->about[0] != '\0' && p->step_count < LISTED_MAX) {

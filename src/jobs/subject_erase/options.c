@@ -9,6 +9,7 @@ static const struct dr_option options[] = {
     DR_OPTIONS_SUBJECT,
     {"received", "DATE", "when the request came in, for its due date (default: now)", DR_OPT_TEXT,
      .key = "received"},
+    DR_OPTION_ACCEPT,
     DR_OPTIONS_REPORT,
     DR_OPTIONS_IDEMPOTENCY,
     {"dry-run", nullptr, "only show the plan", .type = DR_OPT_FLAG},

@@ -10,6 +10,7 @@
 #include "base/array.h"
 #include "base/words.h"
 #include "data/consent.h"
+#include "data/decision.h"
 #include "data/warning.h"
 #include "engine/job/children.h"
 #include "engine/legal/legal_hold.h"
@@ -26,8 +27,9 @@
 static void pass_on_warning(struct preparer *p, const struct subject_site *site,
                             const struct dr_warning *w)
 {
-    if (w->collection == nullptr && dr_set_add_text(&p->warned, w->text)) {
-        dr_warn(p->search->warnings, w->code, "%s: %s", site->name, w->text);
+    if (dr_decision_is_open(w) ||
+        (w->collection == nullptr && dr_set_add_text(&p->warned, w->text))) {
+        dr_warn_again(p->search->warnings, w, "%s: %s", site->name, w->text);
     }
 }
 

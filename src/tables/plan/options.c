@@ -23,9 +23,6 @@
 #define OPT_WRITE_PAUSE \
     {"write-pause-ms", "MS", "the longest that writes to a shard may wait (default 2000)", DR_OPT_MS, \
      .key = "fence_ms"}
-#define OPT_ACCEPT \
-    {"accept", "NAME", "something that the plan lists and that may stop working; repeat it", \
-     DR_OPT_TEXT, .key = "accept", .is_many = true}
 /* clang-format on */
 
 #define ABOUT_FRONTS                                                                               \
@@ -44,7 +41,7 @@ static const struct dr_option create_options[] = {
      .is_many = true, .is_required = true, .is_url = true},
     {"router", "[NAME=]URL", "a database that presents the shards as one table; may be repeated",
      DR_OPT_TEXT, .key = "fronts", .is_many = true, .is_url = true},
-    OPT_ACCEPT,
+    DR_OPTION_ACCEPT,
     {"if-not-exists", nullptr, "do nothing if the table exists", DR_OPT_FLAG,
      .key = "if_not_exists"},
     OPT_TABLE_JOB("timeout_s"),
@@ -59,7 +56,7 @@ static const struct dr_option rebalance_options[] = {
      DR_OPT_TEXT, .key = "fronts", .is_many = true, .is_url = true},
     {"remove", "NODE", "a node that leaves, or is given up; repeat it, or - for standard input",
      DR_OPT_NAME, .key = "remove", .is_many = true, .is_url = true},
-    OPT_ACCEPT,
+    DR_OPTION_ACCEPT,
     OPT_GRACE_PERIOD("keep the old copies this long (default 1h)"),
     OPT_WRITE_PAUSE,
     OPT_TABLE_JOB("give_up_s"),
@@ -79,7 +76,7 @@ static const struct dr_option reshard_options[] = {
 
 /* clang-format off */
 #define OPT_PLAIN_JOB \
-    OPT_ACCEPT, \
+    DR_OPTION_ACCEPT, \
     OPT_GRACE_PERIOD("keep what is replaced this long (default 1h)"), \
     OPT_WRITE_PAUSE, \
     OPT_TABLE_JOB("give_up_s"), \

@@ -19,7 +19,6 @@ constexpr size_t COLUMNS_BYTES_MAX = 64 * 1024;
 constexpr int EXTRA_BYTES_MAX = 4096;
 constexpr int SHARDS_MAX = 3000;
 constexpr int RF_MAX = 16;
-constexpr int ACCEPTED_MAX = 10000;
 constexpr int SECONDS_MAX = 365 * 24 * 3600;
 constexpr int64_t TIMEOUT_S = 30;
 constexpr int64_t REBALANCE_GRACE_S = 3600;
@@ -266,19 +265,6 @@ static enum dr_code parse_table(struct dr_jr *jr, struct dr_request *r, enum dr_
     return jr->rc;
 }
 
-static enum dr_code check_accepted(struct dr_jr *jr, struct dr_err *err)
-{
-    const json_t *array = nullptr;
-    (void)dr_jr_array(jr, "accept", false, ACCEPTED_MAX, &array);
-    for (size_t i = 0; i < json_array_size(array); i++) {
-        if (!json_is_string(json_array_get(array, i))) {
-            return dr_fail(err, DR_INPUT, "%s.accept[%zu]: expected a name from the plan's list",
-                           jr->path, i);
-        }
-    }
-    return jr->rc;
-}
-
 static enum dr_code parse_create(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     struct dr_table_job *t = r->details;
@@ -290,7 +276,7 @@ static enum dr_code parse_create(struct dr_jr *jr, struct dr_request *r, struct 
     read_span(jr, "timeout_s", DR_SECOND_MS, 1, SECONDS_MAX, TIMEOUT_S, &t->give_up_s);
     (void)dr_jr_bool(jr, "if_not_exists", false, &t->if_exists);
     DR_TRY(read_fronts(jr, r, err) == DR_OK ? read_nodes(jr, r, "nodes", true, err) : jr->rc);
-    return check_accepted(jr, err);
+    return jr->rc;
 }
 
 /* The times of a job that copies rows and switches to them. */
@@ -336,7 +322,7 @@ static enum dr_code parse_plain(struct dr_jr *jr, struct dr_request *r, enum dr_
                            jr->path);
         }
     }
-    return check_accepted(jr, err);
+    return jr->rc;
 }
 
 static enum dr_code parse_distribute(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
@@ -357,7 +343,6 @@ static enum dr_code parse_rebalance(struct dr_jr *jr, struct dr_request *r, stru
     jr->rc = parse_table(jr, r, DR_TABLE_REBALANCE, err);
     read_switch_times(jr, r);
     DR_TRY(read_fronts(jr, r, err) == DR_OK ? read_nodes(jr, r, "add", false, err) : jr->rc);
-    DR_TRY(check_accepted(jr, err));
     return read_remove(jr, r, err);
 }
 

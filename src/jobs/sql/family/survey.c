@@ -230,7 +230,7 @@ static void keep_brake_warnings(const struct dr_collection *table, struct dr_war
     for (const struct dr_warning *w = dr_warnings_first(table->warnings); w != nullptr;
          w = w->next) {
         if (w->code == DR_WARN_HEALTH_UNWATCHED || w->code == DR_WARN_NOT_CHECKED) {
-            dr_warn_from(warnings, w->code, &w->cited, "%s", w->text);
+            dr_warn_again(warnings, w, "%s", w->text);
         }
     }
 }

@@ -43,8 +43,7 @@ static void pass_on_warnings(struct run *run, const struct dr_plan *plan)
         /* Earlier statements may remove the references. */
         const bool may_be_outdated = w->code == DR_WARN_REFERENCED_ROWS && follows_change;
         if (!w->is_hint && !may_be_outdated) {
-            dr_warn_from(run->request->warnings, w->code, &w->cited, "%s: %s", plan->target,
-                         w->text);
+            dr_warn_again(run->request->warnings, w, "%s: %s", plan->target, w->text);
         }
     }
 }
