@@ -299,9 +299,11 @@ def test_the_plan_promises_only_what_can_come_back(site):
              "ALTER TABLE orders ADD UNIQUE (note) DEFERRABLE INITIALLY DEFERRED; ALTER TABLE sessions ADD file oid;"
              "UPDATE sessions SET file = lo_from_bytea(0, 'x') WHERE parent = 5")
     before = site.content()
-    text = warnings(site)
+    decision = "unarchived-large-objects:public.sessions"
+    assert decision in site.purge(*LEFT, code=REFUSED)
+    text = warnings(site, "--accept", decision)
     assert "young" in text and "named" in text and "sessions" in text, text
-    site.purge(*LEFT)
+    site.purge(*LEFT, "--accept", decision)
     same((site.numbers("SELECT id FROM users"), site.report()["certificate"]["kept"]), ([1, 2, 3, 4, 6], 2))
     site.drover(*ROLLBACK)
     check_restored(site, before)

@@ -6,7 +6,7 @@
 #include <inttypes.h>
 
 #include "archive/remote/remote.h"
-#include "data/warning.h"
+#include "data/decision.h"
 #include "engine/encryption/encryption.h"
 #include "engine/plan/builder.h"
 #include "engine/request/slices.h"
@@ -59,8 +59,9 @@ static enum dr_code check_part(struct dr_plan *p, struct dr_store *store, const 
     range.spec = range.is_spec_of_request ? request : range.spec;
     DR_TRY(dr_store_check_undo(store, &range, &check, err));
     if (check.misfit[0] != '\0') {
-        dr_warn(p->warnings, DR_WARN_INCOMPLETE_UNDO,
-                "rows of %s will be rejected in a rollback: %s", part->collection, check.misfit);
+        dr_report_permitted(p->warnings, DR_LOSS_INCOMPLETE_UNDO, "allow_misfits",
+                            "rows of %s will be rejected in a rollback: %s", part->collection,
+                            check.misfit);
     }
     if (check.rehearsed == 0 && check.obstacle[0] != '\0' && r->obstacle == nullptr) {
         r->obstacle = dr_plan_text(p, "%s: %s", part->collection, check.obstacle);

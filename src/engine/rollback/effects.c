@@ -56,7 +56,7 @@ static enum dr_code warn_of_tier(struct dr_queue *q, int64_t op_id, struct dr_wa
     DR_AUTO(tier_op) struct dr_tier_op tier = {};
     DR_TRY(dr_queue_tier_op(q, op_id, &tier, err));
     if (tier.is_imported) {
-        (void)dr_warn(list, DR_WARN_INCOMPLETE_UNDO,
+        (void)dr_warn(list, DR_WARN_ABOUT_UNDO,
                       "the rows also stay in the cold tier %s, because operation %" PRId64
                       " was imported without the record of its files; remove them there yourself",
                       tier.place, op_id);

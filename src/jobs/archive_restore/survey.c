@@ -227,7 +227,7 @@ static void add_warnings(const struct surveyor *v)
                 "a part of the archive is damaged, and may have held more of these items");
     }
     if (may_go_on && !s->choice.aim.is_copy) {
-        dr_warn(list, DR_WARN_DATA_AT_RISK,
+        dr_warn(list, DR_WARN_INCOMPLETE_RESTORE,
                 "the purge has not finished, and may delete these items again if it goes on");
     }
 }

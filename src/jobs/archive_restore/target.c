@@ -28,7 +28,7 @@ static enum dr_code judge_other_database(const struct restore_selection *s, cons
 {
     const struct dr_identity_rules *rules = &t->description->identity;
     if (rules->ends_at_restart != nullptr && rules->ends_at_restart(planned) && !is_other) {
-        dr_warn(t->warnings, DR_WARN_DATA_AT_RISK,
+        dr_warn(t->warnings, DR_WARN_NOT_CHECKED,
                 "the server has been restarted or replaced since the purge, and only its "
                 "address shows that this is the same database");
         return DR_OK;

@@ -412,7 +412,7 @@ enum dr_code dr_sql_batch_rehearse(struct dr_sql_batch *b, bool fires, struct dr
             (row->outcome == DR_ROW_REJECTED && row->reject.cause == DR_REJECT_TRIGGERED);
         if (is_back && row->outcome == DR_ROW_REJECTED && changed == nullptr) {
             changed = row->reject.reason;
-            dr_warn(check->warnings, DR_WARN_INCOMPLETE_UNDO, "a row in a trial: %s", changed);
+            dr_warn(check->warnings, DR_WARN_ABOUT_UNDO, "a row in a trial: %s", changed);
         }
         if (is_back) {
             row->outcome = is_judged ? DR_ROW_SAME : DR_ROW_PENDING;
@@ -431,7 +431,7 @@ enum dr_code dr_sql_batch_rehearse(struct dr_sql_batch *b, bool fires, struct dr
         equal += !batch->item[i].has_stayed;
     }
     if (dr_sql_loader_has_retried(b->loader)) {
-        dr_warn(check->warnings, DR_WARN_INCOMPLETE_UNDO,
+        dr_warn(check->warnings, DR_WARN_ABOUT_UNDO,
                 "in a rollback, " DR_SQL_RETRIED_WITHOUT_TRIGGERS);
     }
     check->rehearsed = equal;

@@ -14,6 +14,7 @@
 #include "base/array.h"
 #include "base/words.h"
 #include "data/consent.h"
+#include "data/decision.h"
 #include "sql/rows/rows_private.h"
 #include "sql/text/sqltext.h"
 #include "sql/walk/undo_check.h"
@@ -194,10 +195,11 @@ enum dr_code dr_sql_trial_study(struct dr_sqldb *db, const struct dr_sql_table *
 void dr_sql_trial_tell_loss(struct dr_sql_trial *trial, const char *table, const char *emptied,
                             struct dr_warnings *warnings, struct dr_arena *a)
 {
-    dr_warn(warnings, DR_WARN_INCOMPLETE_UNDO,
-            "a trigger of %s deletes rows of %s, which a rollback does not bring back; if they are "
-            "its children, a purge archives them with --with-children and --relation",
-            table, emptied);
+    dr_report_permitted(
+        warnings, DR_LOSS_INCOMPLETE_UNDO, "allow_triggers",
+        "a trigger of %s deletes rows of %s, which a rollback does not bring back; if they are "
+        "its children, a purge archives them with --with-children and --relation",
+        table, emptied);
     trial->doubt =
         dr_arena_printf(a, "a trigger deletes rows of %s, which no archive holds", emptied);
 }

@@ -6,6 +6,7 @@
 #include <text/sql/walk/undo_check_constraints.sql.h>
 
 #include "base/words.h"
+#include "data/decision.h"
 #include "sql/db/script.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/table/table.h"
@@ -122,6 +123,19 @@ enum dr_code dr_sql_undo_check_large_objects(const struct dr_sql_undo_check_tabl
             t->schema, t->table, names.data);
     }
     return x.rc;
+}
+
+void dr_sql_undo_check_doubt(const struct dr_sql_undo_check_table *t, const char *topic,
+                             const char *reason, bool allows_misfits, struct dr_warnings *warnings)
+{
+    const char *table = dr_arena_printf(t->arena, "%s.%s", t->schema, t->table);
+    if (allows_misfits) {
+        dr_report_permitted(warnings, DR_LOSS_INCOMPLETE_UNDO, "allow_misfits", "%s: %s", table,
+                            reason);
+    } else {
+        dr_require_decision(warnings, DR_LOSS_INCOMPLETE_UNDO, topic, table,
+                            "%s. You can leave those rows out of the condition", reason);
+    }
 }
 
 /* ---- privileges and obstacles ---- */

@@ -5,6 +5,7 @@
  */
 #pragma once
 
+#include "data/warning.h"
 #include "sql/db/sqldb.h"
 
 struct dr_sql_undo_check_table {
@@ -34,6 +35,13 @@ DR_MUST enum dr_code dr_sql_undo_check_restorable(const struct dr_sql_undo_check
 DR_MUST enum dr_code dr_sql_undo_check_large_objects(const struct dr_sql_undo_check_table *t,
                                                      struct dr_sql_condition *out,
                                                      struct dr_err *err);
+
+/* The topics of decisions about selected rows that a rollback might reject. */
+#define DR_SQL_TOPIC_LARGE_OBJECTS "unarchived-large-objects"
+#define DR_SQL_TOPIC_ROW_SECURITY "rejected-by-row-security"
+/* Adds such a decision, which `allows_misfits` has taken already. */
+void dr_sql_undo_check_doubt(const struct dr_sql_undo_check_table *t, const char *topic,
+                             const char *reason, bool allows_misfits, struct dr_warnings *warnings);
 
 /* DR_REFUSED, with what to grant, if this login could delete the rows but not put them back.
  * `is_recreated`: the undo creates the table. Sets *obstacle_out to why deleting and restoring must

@@ -516,6 +516,7 @@ def the_plan_warns_of_rows_that_the_login_could_not_insert(db):
         for last in 188, 190:
             said = db.ask(command, "doc", "--dry-run", "--allow-rejected", url=url, last=last)
             assert ("(WITH CHECK)" in said) == (last == 190), said  # wording: the warning has no code
+        assert "rejected-by-row-security:public.doc" in db.ask(command, "doc", url=url, last=190, code=REFUSED)
 
 
 @case("postgres")

@@ -264,12 +264,14 @@ def a_row_above_the_packet_limit_stays(db):
 
 
 @case("postgres")
-def large_objects_are_named_in_the_plan_and_missed_by_the_rollback(db):
+def large_objects_need_a_decision_and_are_missed_by_the_rollback(db):
     db.fill("files", "id int PRIMARY KEY, content oid", "n, CASE WHEN n < 3 THEN lo_from_bytea(0, 'x') ELSE 1 END", 5)
-    assert "vacuumlo" in db.plan("files", "id < 3")["warning"]
+    decision = "unarchived-large-objects:public.files"
+    assert decision in db.purge("files", "id < 3", code=REFUSED) and len(db.rows("files")) == 5
+    db.purge("files", "id < 3", "--allow-rejected", "--dry-run")
     assert db.plan("files", "id > 3")["warning"] is None
     kept, lost = db.rows("files", "id <> 2"), db.number("SELECT content FROM files WHERE id = 2")
-    db.purge("files", "id < 5")
+    db.purge("files", "id < 5", "--accept", decision)
     db.sql(f"SELECT lo_unlink({lost});")
     assert roll_back(db, code=BLOCKED) == (3, 0, 1)
     assert (db.rows("files"), listed(db)) == (kept, [(2, "refused")])

@@ -103,14 +103,16 @@ static enum dr_code may_meet(struct checking *k, const char *prefix, const char 
 typedef enum dr_code find_fn(const struct dr_sql_undo_check_table *t, struct dr_sql_condition *out,
                              struct dr_err *err);
 
-static enum dr_code warn_if_met(struct checking *k, find_fn *find, struct dr_err *err)
+static enum dr_code doubt_if_met(struct checking *k, find_fn *find, const char *topic,
+                                 struct dr_err *err)
 {
     struct dr_sql_condition condition;
     bool is_met = false;
     DR_TRY(find(&k->table, &condition, err));
     DR_TRY(may_meet(k, "", condition.sql, &is_met, err));
     if (is_met) {
-        dr_warn(k->check->warnings, DR_WARN_INCOMPLETE_UNDO, "%s", condition.reason);
+        dr_sql_undo_check_doubt(&k->table, topic, condition.reason, k->range.allows_misfits,
+                                k->check->warnings);
     }
     return DR_OK;
 }
@@ -119,8 +121,8 @@ static enum dr_code add_warnings(struct checking *k, struct dr_err *err)
 {
     struct dr_sql_condition condition;
     bool is_met = false;
-    DR_TRY(warn_if_met(k, dr_sql_undo_check_large_objects, err));
-    DR_TRY(warn_if_met(k, dr_sql_sight_misfits, err));
+    DR_TRY(doubt_if_met(k, dr_sql_undo_check_large_objects, DR_SQL_TOPIC_LARGE_OBJECTS, err));
+    DR_TRY(doubt_if_met(k, dr_sql_sight_misfits, DR_SQL_TOPIC_ROW_SECURITY, err));
     DR_TRY(dr_sql_undo_check_restorable(&k->table, &condition, err));
     DR_TRY(may_meet(k, "NOT ", condition.sql, &is_met, err));
     if (is_met && k->range.allows_misfits) {

@@ -10,7 +10,7 @@
 
 #include "base/json_build.h"
 #include "base/redact.h"
-#include "data/warning.h"
+#include "data/decision.h"
 #include "sql/rows/orphans.h"
 #include "sql/rows/trial.h"
 
@@ -46,8 +46,8 @@ bool family_is_changed(const struct family_table *t)
 
 void family_tell_misfits(struct dr_warnings *warnings, const char *table, const char *reason)
 {
-    dr_warn(warnings, DR_WARN_INCOMPLETE_UNDO, "rows of %s will be rejected in a rollback: %s",
-            table, reason);
+    dr_report_permitted(warnings, DR_LOSS_INCOMPLETE_UNDO, "allow_misfits",
+                        "rows of %s will be rejected in a rollback: %s", table, reason);
 }
 
 /* ---- triggers ---- */
@@ -124,7 +124,7 @@ static void take_reject(void *arg, const struct family_section *s, const struct 
     struct rehearsal *h = arg;
     struct dr_arena *a = h->run->db.x.arena;
     if (reject->cause == DR_REJECT_TRIGGERED) { /* the row is back */
-        dr_warn(h->warnings, DR_WARN_INCOMPLETE_UNDO, "a row of %s in a trial: %s", s->shown,
+        dr_warn(h->warnings, DR_WARN_ABOUT_UNDO, "a row of %s in a trial: %s", s->shown,
                 reject->reason);
     } else if (h->failed == nullptr) {
         h->failed = dr_arena_memdup(a, s, sizeof *s);
@@ -193,8 +193,7 @@ static void put_back(struct rehearsal *h, const json_t *schema)
     }
     family_mend(x, &all, "");
     if (family_ok(db) && dr_sql_loader_has_retried(x->loader)) {
-        dr_warn(h->warnings, DR_WARN_INCOMPLETE_UNDO,
-                "in a rollback, " DR_SQL_RETRIED_WITHOUT_TRIGGERS);
+        dr_warn(h->warnings, DR_WARN_ABOUT_UNDO, "in a rollback, " DR_SQL_RETRIED_WITHOUT_TRIGGERS);
     }
     x->links = x->orphans = nullptr;
     x->arg = nullptr;

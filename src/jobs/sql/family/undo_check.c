@@ -26,8 +26,8 @@ static const char *check_table(struct family_db *db, const struct family_table *
     return obstacle == nullptr ? nullptr : dr_sql_format(&db->x, "%s: %s", t->shown, obstacle);
 }
 
-static void warn_of_doubtful(struct family_model *m, const struct family_table *t,
-                             struct dr_warnings *warnings)
+static void add_doubts(struct family_model *m, const struct family_table *t, bool allows_misfits,
+                       struct dr_warnings *warnings)
 {
     struct family_db *db = m->db;
     const struct dr_sql_undo_check_table table = undo_check_table(db, t);
@@ -36,14 +36,16 @@ static void warn_of_doubtful(struct family_model *m, const struct family_table *
         db->x.rc = dr_sql_undo_check_large_objects(&table, &points, &db->err);
     }
     if (points.sql != nullptr && family_census_has(m, t, points.sql)) {
-        dr_warn(warnings, DR_WARN_INCOMPLETE_UNDO, "%s", points.reason);
+        dr_sql_undo_check_doubt(&table, DR_SQL_TOPIC_LARGE_OBJECTS, points.reason, allows_misfits,
+                                warnings);
     }
     struct dr_sql_condition refused = {};
     if (t->rows > 0 && t->described->has_row_security && family_is_connected(db)) {
         db->x.rc = dr_sql_sight_misfits(&table, &refused, &db->err);
     }
     if (refused.sql != nullptr && family_census_has(m, t, refused.sql)) {
-        dr_warn(warnings, DR_WARN_INCOMPLETE_UNDO, "%s: %s", t->shown, refused.reason);
+        dr_sql_undo_check_doubt(&table, DR_SQL_TOPIC_ROW_SECURITY, refused.reason, allows_misfits,
+                                warnings);
     }
 }
 
@@ -80,6 +82,7 @@ json_t *family_undo_check(struct family_run *r)
     const char *obstacle = m->has_inline_sets ? "this login cannot write here" : nullptr;
     struct dr_warnings *warnings = dr_warnings_create(m->arena);
     bool with_archive = !dr_json_get_flag(r->job, "irreversible");
+    const bool allows_misfits = dr_json_get_flag(r->job, "allow_misfits");
     dr_sqldb_catalog_begin();
     for (size_t i = 0; i < m->table_count; i++) {
         if (m->table[i]->rows > 0 || family_is_changed(m->table[i])) {
@@ -91,9 +94,11 @@ json_t *family_undo_check(struct family_run *r)
                                                      dr_json_get_flag(r->job, "drop_when_empty"))
                                        : nullptr;
         obstacle = obstacle != nullptr ? obstacle : own;
-        warn_of_doubtful(m, m->table[i], warnings);
+        if (with_archive) {
+            add_doubts(m, m->table[i], allows_misfits, warnings);
+        }
         warn_of_unrestorable(m->table[i], warnings);
-        if (with_archive && dr_json_get_flag(r->job, "allow_misfits")) {
+        if (with_archive && allows_misfits) {
             warn_of_misfits(m, m->table[i], warnings);
         }
     }
