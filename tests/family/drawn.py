@@ -21,6 +21,8 @@ class Drawn:
         self.kept = draw.sample(list(self.keys)[1:], draw.random() < 0.3)
         self.options = ["--table", "t0", "--where", "n < 3", "--with-children", "--batch-max",
                         draw.choice(["2", "9", "40", "1000"]), *(f"--keep={table}" for table in self.kept)]
+        if self.find_gone(only_cascades=True) != self.find_gone():
+            self.options += [f"--accept=deleted-children:{link.child}.{'+'.join(link.columns)}" for link in self.links]
         gone = self.find_gone()
         self.deleted = dict(Counter(table for table, _ in gone))
         self.before, self.after = self.content_without(set()), self.content_without(gone)
@@ -50,19 +52,21 @@ class Drawn:
         return [(link, n) for link in self.links if link.parent == table
                 for n, row in enumerate(self.rows[link.child]) if [row[c] for c in link.columns] == key]
 
-    def family_of(self, number):
+    def family_of(self, number, only_cascades=False):
         """Empty if a kept row depends on it."""
+        rules = RULES[:1] if only_cascades else RULES[:2]
         family = [("t0", number)]
         for member in family:
             for link, n in self.references(*member):
                 if link.child in self.kept:
                     return []
-                if link.rule != "SET NULL" and (link.child, n) not in family:
+                if link.rule in rules and (link.child, n) not in family:
                     family.append((link.child, n))
         return family
 
-    def find_gone(self):
-        return {member for n, row in enumerate(self.rows["t0"]) if row["n"] < 3 for member in self.family_of(n)}
+    def find_gone(self, only_cascades=False):
+        roots = [n for n, row in enumerate(self.rows["t0"]) if row["n"] < 3 and self.family_of(n)]
+        return {member for n in roots for member in self.family_of(n, only_cascades)}
 
     def content_without(self, gone):
         reset = {(link.child, n, column) for member in gone for link, n in self.references(*member)

@@ -28,8 +28,8 @@ def for_mysql(statement):
     """Moves each REFERENCES into a FOREIGN KEY clause, because MySQL ignores it after a column."""
     if not statement.lstrip().startswith("CREATE TABLE"):
         return statement
-    return re.sub(r"\b(\w+) (int|varchar\(\d+\))( UNIQUE)? REFERENCES", r"\1 \2\3, FOREIGN KEY (\1) REFERENCES",
-                  statement)
+    return re.sub(r"\b(\w+) (int|varchar\(\d+\))( UNIQUE| NOT NULL)? REFERENCES",
+                  r"\1 \2\3, FOREIGN KEY (\1) REFERENCES", statement)
 
 
 class Site:

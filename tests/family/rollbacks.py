@@ -47,7 +47,8 @@ def warnings(site, *options):
 
 @case(*ALL)
 def test_identical_rows_are_neither_doubled_nor_left_out(site):
-    site.sql("CREATE TABLE users (id int PRIMARY KEY, has_left int); CREATE TABLE log (u int REFERENCES users (id));"
+    site.sql("CREATE TABLE users (id int PRIMARY KEY, has_left int);"
+             "CREATE TABLE log (u int NOT NULL REFERENCES users (id));"
              "INSERT INTO users VALUES (1, 1), (2, 0)")
     site.insert("log", [[1]] * 11 + [[2]])
     before = site.content()
@@ -97,7 +98,8 @@ def test_a_renamed_or_dropped_table_does_not_block_the_others(site):
 def test_a_dry_run_counts_on_parents_in_distant_batches(site):
     site.sql("CREATE TABLE users (id int PRIMARY KEY, has_left int); INSERT INTO users VALUES (1, 1), (2, 0);"
              "CREATE TABLE teams (id int PRIMARY KEY); INSERT INTO teams VALUES (1), (2);"
-             "CREATE TABLE posts (id int PRIMARY KEY, u int REFERENCES users (id), team int REFERENCES teams (id));"
+             "CREATE TABLE posts (id int PRIMARY KEY, u int NOT NULL REFERENCES users (id),"
+             " team int REFERENCES teams (id));"
              "CREATE TABLE notes (id int PRIMARY KEY, u int REFERENCES users (id) ON DELETE SET NULL);"
              "INSERT INTO notes VALUES (1, 1)")
     site.insert("posts", [(n, 1, 1 + (n == 0)) for n in range(60)])
@@ -113,7 +115,7 @@ def test_a_dry_run_counts_on_parents_in_distant_batches(site):
 def test_rows_that_were_reset_and_then_deleted_come_back_in_every_round(site):
     site.sql("CREATE TABLE users (id int PRIMARY KEY, has_left int,"
              "inviter int REFERENCES users (id) ON DELETE SET NULL);"
-             "CREATE TABLE posts (id int PRIMARY KEY, u int REFERENCES users (id))")
+             "CREATE TABLE posts (id int PRIMARY KEY, u int NOT NULL REFERENCES users (id))")
     site.insert("users", [(n, int(n < 6), n - 1 or None) for n in range(1, 8)])
     site.insert("posts", [(n, n) for n in range(1, 8)])
     before = site.content()
@@ -200,7 +202,7 @@ def test_children_in_format_1_wait_for_a_renamed_parent(site):
 @case("postgres", long=SERVERS)
 def test_the_purge_erases_again_what_a_failover_has_lost(site):
     create_shop(site, 8)
-    site.sql("CREATE TABLE log (u int REFERENCES users (id)); INSERT INTO log VALUES (1), (1), (3), (7)")
+    site.sql("CREATE TABLE log (u int NOT NULL REFERENCES users (id)); INSERT INTO log VALUES (1), (1), (3), (7)")
     before = site.content()
     site.purge(*LEFT, "--batch-max", "25", code=KILLED, DROVER_FAULT="family.changed@2=kill")
     backup = Backup(site)
@@ -261,7 +263,7 @@ def test_bytes_of_old_character_sets_and_empty_enums_come_back(site):
 def test_children_of_a_conflict_are_known_whatever_their_case(site):
     site.sql("CREATE TABLE users (id varchar(9) PRIMARY KEY, has_left int);"
              "INSERT INTO users VALUES ('Ann', 1), ('b', 0);"
-             "CREATE TABLE posts (id int PRIMARY KEY, u varchar(9) REFERENCES users (id));"
+             "CREATE TABLE posts (id int PRIMARY KEY, u varchar(9) NOT NULL REFERENCES users (id));"
              "INSERT INTO posts VALUES (1, 'ANN'), (2, 'ann')")
     site.purge(*LEFT)
     site.insert("users", [("Ann", 0)])

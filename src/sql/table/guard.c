@@ -175,6 +175,7 @@ static bool is_in_the_way(const struct dr_sql_obstacle *o, const struct dr_sql_i
     case DR_OBSTACLE_FAMILY:
         return intent->children == DR_CHILDREN_FOLLOWED;
     case DR_OBSTACLE_TRIGGER:
+    case DR_OBSTACLE_HIDDEN_TRIGGERS:
         return (o->events & intent->events) != 0 && !intent->allows_triggers;
     case DR_OBSTACLE_HEIR:
         return !o->is_idle && !is_covered(o, intent);

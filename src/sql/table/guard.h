@@ -20,9 +20,10 @@ enum dr_sql_obstacle_kind {
     DR_OBSTACLE_FAMILY,  /* it cannot be part of one transaction over many tables */
     DR_OBSTACLE_SHARD,   /* it is one copy of a piece of a sharded table */
     DR_OBSTACLE_TRIGGER,
-    DR_OBSTACLE_HEIR,         /* a table that inherits from it */
-    DR_OBSTACLE_CHILD,        /* a table that refers to it */
-    DR_OBSTACLE_HIDDEN_CHILD, /* the same, but this login cannot read it */
+    DR_OBSTACLE_HIDDEN_TRIGGERS, /* it may have some that this login cannot see */
+    DR_OBSTACLE_HEIR,            /* a table that inherits from it */
+    DR_OBSTACLE_CHILD,           /* a table that refers to it */
+    DR_OBSTACLE_HIDDEN_CHILD,    /* the same, but this login cannot read it */
 };
 
 struct dr_sql_obstacle {

@@ -204,7 +204,9 @@ struct dr_sql_table {
     bool is_only_copy;    /* of that piece, as far as the catalog here knows */
     bool has_foreign_partition;
     bool has_unreadable_column;
-    bool has_hidden_cascade;      /* with DR_SQL_CHILDREN: one of the missed keys changes rows */
+    bool has_hidden_cascade;      /* with DR_SQL_CHILDREN: a missed key may change rows */
+    bool has_hidden_triggers;     /* this login may change rows, and cannot see if it has any */
+    const char *login;            /* as GRANT names it; only set with one of these two */
     bool has_zoned_index;         /* its entries depend on the time zone of the session */
     bool logs_statements;         /* binlog_format is STATEMENT for this session */
     const char *publication;      /* that publishes deletions of `without_identity`, or NULL */

@@ -63,7 +63,7 @@ def make_twins(db):
 def make_family(db):
     users, visits = f"users{next(numbers)}", f"visits{next(numbers)}"
     db.fill(users, "id int PRIMARY KEY, due int", "n, n % 4", rows=40)
-    db.fill(visits, f"id int, n int, FOREIGN KEY (id) REFERENCES {users} (id)", "n % 20 + 1, 0", rows=60)
+    db.fill(visits, f"id int NOT NULL, n int, FOREIGN KEY (id) REFERENCES {users} (id)", "n % 20 + 1, 0", rows=60)
     return [users, visits], ("--with-children",)
 
 

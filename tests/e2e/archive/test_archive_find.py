@@ -31,7 +31,8 @@ def purge_again(db, table, where, *options):
 
 def make_family(db, name):
     db.fill(name, "id int PRIMARY KEY, v int", "n, n", 30)
-    db.fill(f"{name}_kids", f"id int PRIMARY KEY, p int, FOREIGN KEY (p) REFERENCES {name} (id)", "n, n % 30 + 1", 90)
+    db.fill(f"{name}_kids", f"id int PRIMARY KEY, p int NOT NULL, FOREIGN KEY (p) REFERENCES {name} (id)",
+            "n, n % 30 + 1", 90)
 
 
 @case("sqlite", long=ALL)

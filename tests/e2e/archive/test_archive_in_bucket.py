@@ -88,7 +88,7 @@ def is_braked(db):
 
 def family(db):
     table, _ = begin(db)
-    db.fill(f"{table}c", f"id int PRIMARY KEY, up int, FOREIGN KEY (up) REFERENCES {table} (id)", "n, n")
+    db.fill(f"{table}c", f"id int PRIMARY KEY, up int NOT NULL, FOREIGN KEY (up) REFERENCES {table} (id)", "n, n")
     return table, lambda: (db.rows(table), db.rows(f"{table}c"))
 
 

@@ -51,7 +51,7 @@ class Shop:
         return self.vault.run(*self.job(*options, where=where), "--yes", "--batch-min", 8, "--batch-max", 8, **more)
 
     def add_children(self):
-        self.db.sql(f"CREATE TABLE {self.table}_c (parent VARCHAR(40), note VARCHAR(40),"
+        self.db.sql(f"CREATE TABLE {self.table}_c (parent VARCHAR(40) NOT NULL, note VARCHAR(40),"
                     f" FOREIGN KEY (parent) REFERENCES {self.table} (id)); CREATE INDEX {self.table}_i ON"
                     f" {self.table}_c (parent); INSERT INTO {self.table}_c SELECT id, name FROM {self.table};")
 

@@ -273,7 +273,8 @@ def sql_loads_parents_first_and_leaves_generated_columns_to_the_table(site):
     site.sql(f"""CREATE TABLE owners (id {key[site.dialect]} PRIMARY KEY, n int,
             twice int GENERATED ALWAYS AS (n * 2) STORED);
         INSERT INTO owners (n) VALUES (5), (6);
-        CREATE TABLE notes (id int PRIMARY KEY, owner int, next_id int, body {'medium' * (site.kind in INNODB)}text,
+        CREATE TABLE notes (id int PRIMARY KEY, owner int NOT NULL, next_id int,
+            body {'medium' * (site.kind in INNODB)}text,
             FOREIGN KEY (owner) REFERENCES owners (id), FOREIGN KEY (next_id) REFERENCES notes (id));
         CREATE INDEX notes_owner ON notes (owner); CREATE INDEX notes_next ON notes (next_id);""")
     body = "x" * 60000  # the rows need several statements, and refer to each other in both directions

@@ -42,9 +42,10 @@ def listed(db, *options):
 
 def make_shop(db):
     db.fill("users", "id int PRIMARY KEY, email varchar(40)", "n, 'u@example.com'", 20)
-    db.fill("orders", "id int PRIMARY KEY, user_id int, FOREIGN KEY (user_id) REFERENCES users (id)",
+    db.fill("orders", "id int PRIMARY KEY, user_id int NOT NULL, FOREIGN KEY (user_id) REFERENCES users (id)",
             "n, n % 20 + 1", 60)
-    db.fill("items", "id int PRIMARY KEY, order_id int, FOREIGN KEY (order_id) REFERENCES orders (id)", "n, n % 60 + 1",
+    db.fill("items", "id int PRIMARY KEY, order_id int NOT NULL, FOREIGN KEY (order_id) REFERENCES orders (id)",
+            "n, n % 60 + 1",
             120)
     db.fill("logs", "id int PRIMARY KEY, v varchar(9)", "n, 'x'", 100)
 

@@ -79,7 +79,7 @@ def children_and_a_history_table_take_names(s):
     s.erase("--dest", "shop", "--into", "t_old")
     assert (s.count(), s.count("t_old")) == (100, 200)
     s.drover("rollback", "1", "--yes")
-    s.fill("c", "id int PRIMARY KEY, t_id int, FOREIGN KEY (t_id) REFERENCES t (id)", "n, n", 300)
+    s.fill("c", "id int PRIMARY KEY, t_id int NOT NULL, FOREIGN KEY (t_id) REFERENCES t (id)", "n, n", 300)
     s.sql("CREATE INDEX c_t ON c (t_id);")
     s.erase("--with-children")
     assert s.count("c") == 100

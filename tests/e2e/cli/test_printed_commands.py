@@ -21,7 +21,8 @@ DATA = "it's $my data"
 EVENTS = ("--url", "sqlite:app.db", "--table", "events", "--allow-scan", "--yes")
 PURGE = ("sql", "purge", *EVENTS, "--batch-max", 10, "--where")
 SHOP = """CREATE TABLE users (id INTEGER PRIMARY KEY, email TEXT UNIQUE);
-CREATE TABLE orders (id INTEGER PRIMARY KEY, user_id INT REFERENCES users (id)); CREATE INDEX o ON orders (user_id);
+CREATE TABLE orders (id INTEGER PRIMARY KEY, user_id INT NOT NULL REFERENCES users (id));
+CREATE INDEX o ON orders (user_id);
 CREATE TABLE events (id INTEGER PRIMARY KEY, note TEXT);
 INSERT INTO events WITH RECURSIVE s(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM s WHERE n < 300) SELECT n, n FROM s;
 INSERT INTO users SELECT id, id || '@example.com' FROM events WHERE id <= 9;

@@ -17,7 +17,7 @@ from newcomer_site import PURGE, case, here_and_at_a_daemon, read_for, run_regis
 
 @here_and_at_a_daemon
 def a_warning_survives_yes_and_quiet(s):
-    s.sql("CREATE TABLE orders (id INTEGER PRIMARY KEY, event int REFERENCES events)")
+    s.sql("CREATE TABLE orders (id INTEGER PRIMARY KEY, event int NOT NULL REFERENCES events)")
     s.sql("INSERT INTO orders VALUES (1, 7)")
     [warning] = [part["warning"] for part in s.json(PURGE, "id = 7", "-n")["parts"]]
     for words in [], ["--quiet"], ["--json"]:

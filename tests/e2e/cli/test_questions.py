@@ -148,7 +148,7 @@ def a_run_after_a_partial_rollback_ends_with_what_it_deleted(s):
 
 @case
 def a_table_can_be_kept_without_deleting_children(s):
-    s.sql("CREATE TABLE tags (id INTEGER PRIMARY KEY, event INTEGER REFERENCES events)")
+    s.sql("CREATE TABLE tags (id INTEGER PRIMARY KEY, event INTEGER NOT NULL REFERENCES events)")
     s.sql("INSERT INTO tags VALUES (1, 1)")
     s.run(PURGE, "id <= 2", "--keep", "tags", "--skip-referenced", "-y")
     same((s.rows(), s.sql("SELECT * FROM tags")), (299, [(1, 1)]))
@@ -156,7 +156,7 @@ def a_table_can_be_kept_without_deleting_children(s):
 
 @case
 def an_erasure_takes_a_yes_and_no_advice_for_purges(s):
-    s.sql("CREATE TABLE tags (id INTEGER PRIMARY KEY, event INTEGER REFERENCES events)")
+    s.sql("CREATE TABLE tags (id INTEGER PRIMARY KEY, event INTEGER NOT NULL REFERENCES events)")
     s.sql("INSERT INTO tags VALUES (1, 1)")
     (s.folder / "map.yaml").write_text("""version: 3
 identities: [id]

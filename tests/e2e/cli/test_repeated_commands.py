@@ -363,7 +363,7 @@ def a_stop_counts_the_last_batch_only_if_it_committed(db):
 
 @case("sqlite", "postgres")
 def a_stop_counts_the_last_batch_of_a_purge_with_children(db):
-    db.fill("c", "id INTEGER PRIMARY KEY, t_id int REFERENCES t (id)", "n, n", ROWS)
+    db.fill("c", "id INTEGER PRIMARY KEY, t_id int NOT NULL REFERENCES t (id)", "n, n", ROWS)
     db.sql("CREATE INDEX c_t ON c (t_id)")
     check_the_count_after_a_stop(db, purge(db, "--with-children"), "family.committed@1=kill",
                                  lambda: 2 * ROWS - db.size() - len(db.rows("c")))

@@ -75,7 +75,7 @@ def other_tables_do_not_wait(db):
 
 @case("sqlite", long=("postgres", "mariadb"))
 def the_same_tables_and_the_whole_folder_are_refused(db):
-    db.fill("child", "id int PRIMARY KEY, a int, FOREIGN KEY (a) REFERENCES a (id)", "n, n")
+    db.fill("child", "id int PRIMARY KEY, a int NOT NULL, FOREIGN KEY (a) REFERENCES a (id)", "n, n")
     alias = db.url.replace("/", "/./", 1) if db.kind == "sqlite" else db.url.replace("127.0.0.1", "localhost")
     with db.deleting("child"):
         for words in (db.words("child"), db.words("child", url=alias), db.words("a", "--with-children"),

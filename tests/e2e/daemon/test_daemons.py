@@ -63,7 +63,7 @@ class Purge:
                f"INSERT INTO {name} SELECT seq, md5(concat(seq)) FROM {series};")
         if has_children:
             self.tables[name + "notes"] = HALF
-            sql += (f"CREATE TABLE {name}notes (id int, v int, FOREIGN KEY (id) REFERENCES {name}(id));"
+            sql += (f"CREATE TABLE {name}notes (id int NOT NULL, v int, FOREIGN KEY (id) REFERENCES {name}(id));"
                     f"CREATE INDEX {name}by_id ON {name}notes (id);"
                     + f"INSERT INTO {name}notes SELECT seq, 1 FROM {series};" * 2)
         site.shop.sql(sql)

@@ -12,7 +12,7 @@ from harness import ask, wait_for
 
 check = Checks()
 SHOP = """CREATE TABLE customers (id INTEGER PRIMARY KEY, email TEXT, joined TIMESTAMP);
-CREATE TABLE orders (id INTEGER PRIMARY KEY, customer_id INTEGER REFERENCES customers);
+CREATE TABLE orders (id INTEGER PRIMARY KEY, customer_id INTEGER NOT NULL REFERENCES customers);
 CREATE INDEX by_customer ON orders (customer_id);
 WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 400)
 INSERT INTO orders SELECT i, i % 10 FROM n;

@@ -167,7 +167,7 @@ def test_output_and_exit_code_are_those_of_the_local_command(folder):
 
 
 def test_files_are_written_on_the_client(folder):
-    sql(folder, "CREATE TABLE clicks (id INTEGER PRIMARY KEY, visit REFERENCES visits)")
+    sql(folder, "CREATE TABLE clicks (id INTEGER PRIMARY KEY, visit NOT NULL REFERENCES visits)")
     sql(folder, "INSERT INTO clicks SELECT id, id FROM visits")
     with served(folder) as (client, _):
         def report(*words):

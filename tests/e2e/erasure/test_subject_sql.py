@@ -720,7 +720,7 @@ def a_reused_id_is_not_the_same_person(s):
         INSERT INTO pupils VALUES (1, 'other@p'), (2, 'first@p'); INSERT INTO essays VALUES (1, 2);""")
     s.link(owner="essays.pupil_id")
     s.write_map("\n  pupils: {store: db, find: [{email: email}, {id: id}]}")
-    purge(s, "pupils", "id = 2", "--with-children")
+    purge(s, "pupils", "id = 2", "--with-children", "--accept=deleted-children:essays.pupil_id")
     s.sql("INSERT INTO pupils VALUES (2, 'second@p');")
     s.subject("erase", "id=2", "--yes")
     s.drover("rollback", "1", "--yes")

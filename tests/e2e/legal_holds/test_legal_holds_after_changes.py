@@ -294,7 +294,8 @@ def children_are_named_or_held(s):
     s.sql("ALTER TABLE c_accounts ADD up INT REFERENCES c_accounts(id);" if s.kind in QUICK else
           "ALTER TABLE c_accounts ADD up INT, ADD FOREIGN KEY (up) REFERENCES c_accounts(id);")
     s.sql("UPDATE c_accounts SET up = 4 WHERE id = 5;")
-    s.purge("c_accounts", "id < 7", "--with-children")
+    s.purge("c_accounts", "id < 7", "--with-children", "--accept=deleted-children:c_replies.item",
+            "--accept=deleted-children:c_replies.up")
     assert s.ids("c_accounts") == [4, 5, 7, 8, 9, 10]
     s.drover("health")
 

@@ -11,7 +11,7 @@ const drover = (...words) => run(`${build}/drover`, ...words, '--data', `${top}/
 const purge = (table, where, ...more) => drover('sql', 'purge', '--url', store, '--table', table, '--where', where, ...more);
 
 sql('app.db', `CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT, email TEXT, note TEXT, balance DECIMAL(9,2), joined TIMESTAMP, photo BLOB);
-  CREATE TABLE orders (id INTEGER PRIMARY KEY, user_id INTEGER REFERENCES users, "${MARKUP}" TEXT);
+  CREATE TABLE orders (id INTEGER PRIMARY KEY, user_id INTEGER NOT NULL REFERENCES users, "${MARKUP}" TEXT);
   CREATE INDEX by_user ON orders (user_id);
   CREATE TABLE events (day TEXT, n INTEGER, body TEXT, PRIMARY KEY (day, n));
   INSERT INTO users SELECT value, 'User ' || value, 'user' || value || '@example.test', 'closed', value * 1.25,

@@ -200,7 +200,7 @@ await travel({
   },
 
   async 'a row that a pasted statement deleted comes back with its own children, and no others'() {
-    sql('shop.db', `CREATE TABLE teams (id INTEGER PRIMARY KEY, contact TEXT); CREATE TABLE seats (id INTEGER PRIMARY KEY, team INTEGER REFERENCES teams);
+    sql('shop.db', `CREATE TABLE teams (id INTEGER PRIMARY KEY, contact TEXT); CREATE TABLE seats (id INTEGER PRIMARY KEY, team INTEGER NOT NULL REFERENCES teams);
       CREATE INDEX by_team ON seats (team); INSERT INTO teams SELECT value, 'team' || value || '@example.com' FROM generate_series(1, 9);
       INSERT INTO seats SELECT value, value / 2 FROM generate_series(2, 19)`);
     const {id} = await daemon.json('/plans', {kind: 'sql.run', name: 'DELETE FROM teams WHERE id <= 3', options: {url: 'shop', 'with-children': true}, keep: true});

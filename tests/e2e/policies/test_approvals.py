@@ -230,7 +230,8 @@ def masks_children_rankings_and_holds_are_asked_about_too(site):
     newest = {"keep_newest": {"count": 1, "by": "id"}}
     for more in {"mask": {"s": None}}, {"with_children": True}, newest, {}:
         start_over(site)
-        site.sql("CREATE TABLE child (id INTEGER PRIMARY KEY, t_id INTEGER, FOREIGN KEY (t_id) REFERENCES t (id));"
+        site.sql("CREATE TABLE child (id INTEGER PRIMARY KEY, t_id INTEGER NOT NULL,"
+                 " FOREIGN KEY (t_id) REFERENCES t (id));"
                  if "with_children" in more else "")
         site.add((9, 0, "'x'", 0), (1, 0, "'x'", 0))
         site.write(where="a = 1 AND b = 0", **more)

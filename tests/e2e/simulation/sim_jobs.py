@@ -15,6 +15,7 @@ from sim_subject import Subject
 
 SMALL_BATCHES = ("--batch-min", "1", "--batch-max", "2")
 CONSENT = ("--allow-scan", "--allow-triggers")
+POSTS_GO = "deleted-children:posts.person_id"
 VARIABLE = "<one>"  # in a file. Each dialect has its own way to set it and to use it; SQLite has none.
 VARIABLES = {"postgres": ("\\set one 1\n", ":one"), "mariadb": ("SET @one = 1;\n", "@one"), "sqlite": ("", "1")}
 
@@ -198,10 +199,10 @@ class PurgeElsewhere(Purge):
 
 class FamilyPurge(Purge):
     def words(self):
-        return *super().words(), "--with-children"
+        return *super().words(), "--with-children", "--accept", POSTS_GO
 
     def as_json(self):
-        return super().as_json() | {"kind": "sql.purge-family"}
+        return super().as_json() | {"kind": "sql.purge-family", "accept": [POSTS_GO]}
 
     def roots(self, rows, now=None):
         return [key for key, row in rows.items() if self.selection.selects(key, row, now)]

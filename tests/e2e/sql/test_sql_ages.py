@@ -194,7 +194,7 @@ def children_and_history_tables_follow_the_age(site):
     create(site, "at bigint", [(epoch(40),), (epoch(50),), (epoch(1),)])
     run(site, older_than=older(), keys=[2, 3], dest=site.url, dest_table="history")
     assert (ids(site), ids(site, "history")) == ([1, 3], [2])
-    site.sql("CREATE TABLE child (id INT PRIMARY KEY, t_id INT, FOREIGN KEY (t_id) REFERENCES t (id));"
+    site.sql("CREATE TABLE child (id INT PRIMARY KEY, t_id INT NOT NULL, FOREIGN KEY (t_id) REFERENCES t (id));"
              "INSERT INTO child VALUES (1, 1), (3, 3);")
     family = {"kind": "sql.purge-family", "with_children": True, "older_than": older(), "allow_scan": True}
     assert seconds_between(plan(site, **family)["oldest_overdue"], ago(40)) < 1
@@ -207,7 +207,7 @@ def an_age_with_children_may_ask_a_subquery(site):
     """Such a subquery makes the plan fix the keys, and the oldest row is looked for afterwards."""
     for where in "id NOT IN (SELECT t_id FROM child WHERE id > 1)", "id < (SELECT max(id) FROM t WHERE id < 3)":
         create(site, "at bigint", [(epoch(40),), (epoch(50),), (epoch(1),)])
-        site.sql("CREATE TABLE child (id INT PRIMARY KEY, t_id INT, FOREIGN KEY (t_id) REFERENCES t (id));"
+        site.sql("CREATE TABLE child (id INT PRIMARY KEY, t_id INT NOT NULL, FOREIGN KEY (t_id) REFERENCES t (id));"
                  "INSERT INTO child VALUES (1, 1), (2, 2);")
         family = {"kind": "sql.purge-family", "with_children": True, "older_than": older(), "where": where,
                   "allow_scan": True}

@@ -73,8 +73,10 @@ def create(db, has_keys=True):
     def refers(column, parent):
         return f", FOREIGN KEY ({column}) REFERENCES {parent}" if has_keys else ""
     db.sql("CREATE TABLE threads (id int PRIMARY KEY, topic int, title varchar(9));"
-           f"CREATE TABLE messages (id int PRIMARY KEY, thread_id int, at int{refers('thread_id', 'threads (id)')});"
-           f"CREATE TABLE likes (id int PRIMARY KEY, message_id int{refers('message_id', 'messages (id)')});"
+           f"CREATE TABLE messages (id int PRIMARY KEY, thread_id int NOT NULL, at int"
+           f"{refers('thread_id', 'threads (id)')});"
+           f"CREATE TABLE likes (id int PRIMARY KEY, message_id int NOT NULL"
+           f"{refers('message_id', 'messages (id)')});"
            "CREATE TABLE visits (id int PRIMARY KEY, thread_id int"
            f"{refers('thread_id', 'threads (id) ON DELETE SET NULL')});"
            f"CREATE VIEW activity (thread, latest) AS {LAST}; CREATE VIEW idle AS {JOINED};")

@@ -49,7 +49,7 @@ def the_advised_option_unlinks_children(site):
     site.fill("refresh", "id int PRIMARY KEY", "n", 4)
     site.fill("tokens", "id int PRIMARY KEY, source int, FOREIGN KEY (source) REFERENCES refresh (id)", "n, n", 4)
     before = content(site, "refresh", "tokens")
-    options = options_in(site.purge("refresh", "id < 3", CHILDREN, "--dry-run"))
+    options = options_in(site.purge("refresh", "id < 3", CHILDREN, code=REFUSED))
     same(options, ["--set-null", "tokens.source"])
     for name, code in ("tokens.sauce", NOT_FOUND), ("source", INPUT), ("tokens.id", INPUT):
         site.purge("refresh", "id < 3", CHILDREN, "--set-null", name, code=code)
@@ -60,7 +60,7 @@ def the_advised_option_unlinks_children(site):
 
 
 @case("sqlite", "postgres")
-def a_conditional_trigger_only_gets_a_warning(site):
+def a_conditional_trigger_decides_nothing(site):
     site.fill("jobs", "id int PRIMARY KEY", "n", 4)
     site.fill("schedules", "id int PRIMARY KEY, job int REFERENCES jobs", "n, n", 4)
     body = "BEGIN UPDATE schedules SET job = NULL WHERE job = OLD.id; END"
@@ -68,7 +68,9 @@ def a_conditional_trigger_only_gets_a_warning(site):
         site.sql(f"CREATE FUNCTION unlink() RETURNS trigger LANGUAGE plpgsql AS '{body[:-3]} RETURN OLD; END'")
         body = "EXECUTE FUNCTION unlink()"
     site.sql(f"CREATE TRIGGER unlink BEFORE DELETE ON jobs FOR EACH ROW WHEN (OLD.id > 3) {body};")
-    same(options_in(site.purge("jobs", "id < 3", CHILDREN, "--allow-triggers")), ["--set-null", "schedules.job"])
+    job = "jobs", "id < 3", CHILDREN, "--allow-triggers"
+    same(options_in(site.purge(*job, code=REFUSED)), ["--set-null", "schedules.job"])
+    site.purge(*job, "--accept=deleted-children:schedules.job")
     same(counts(site, "jobs", "schedules"), [2, 2])
 
 
@@ -79,7 +81,7 @@ def a_drafted_policy_keeps_children_that_cascade(site):
     path = pathlib.Path(f"{site.folder}-policies.yaml")
     draft = run_drover(site.data, "policy", "suggest", "--url", site.url).stdout
     path.write_text(re.sub(".*with_children.*", "", draft))
-    assert "unchosen_rows" in site.drover("--policies", path, "policy", "plan", "--json")
+    assert "cascading-children:runs" in site.drover("--policies", path, "policy", "plan", "--json", code=REFUSED)
     path.write_text(draft.replace("enabled: false", "enabled: true"))
     site.drover("--policies", path, "policy", "run", "old-runs", "--yes")
     same(counts(site, "runs", "steps"), [2, 2])
@@ -117,7 +119,7 @@ def a_child_that_a_trigger_unlinks_stays(site):
     same(site.rows("schedules"), plain.splitlines())
     roll_back(site, before, "jobs", "schedules")
     create_trigger("relink", "4")
-    same(options_in(site.purge("jobs", "id < 2", CHILDREN, "--allow-triggers", "--dry-run")),
+    same(options_in(site.purge("jobs", "id < 3", CHILDREN, "--allow-triggers", code=REFUSED)),
          ["--set-null", "schedules.job"])
 
 
@@ -245,15 +247,16 @@ def a_login_that_only_reads_gets_the_same_counts(site):
     for table, rule, first in ("orders", "CASCADE", 0), ("reviews", "SET NULL", 0), ("bills", "RESTRICT", 20):
         site.fill(table, f"id int PRIMARY KEY, u int, FOREIGN KEY (u) REFERENCES users (id) ON DELETE {rule}",
                   f"n, n + {first}", 30)
-    url = create_login(site, "SELECT")
+    url, bosses = create_login(site, "SELECT"), "--accept=deleted-children:users.boss"
     if site.dialect == "postgres":
         site.admin("REVOKE TEMP ON DATABASE drover FROM PUBLIC")
     for where in "id IN (2, 21)", "id > 9", "id < 0":
-        job = "users", where, CHILDREN, "--keep", "bills"
+        job = "users", where, CHILDREN, "--keep", "bills", bosses
         same(layout(site, *job, url=url), layout(site, *job))
+    assert "users.boss" in site.purge("users", "id = 2", CHILDREN, "--dry-run", url=url, code=REFUSED)
     if site.dialect == "postgres":
         site.admin("ALTER ROLE drover SET default_transaction_read_only = on")
-        same(layout(site, "users", "id = 2", CHILDREN, "--sample", "1")[0], 1)
+        same(layout(site, "users", "id = 2", CHILDREN, bosses, "--sample", "1")[0], 1)
 
 
 @case("postgres")
@@ -280,7 +283,8 @@ def two_connections_are_enough(site):
 @case("mariadb", long=INNODB)
 def transactions_shrink_to_what_the_server_takes(site):
     site.fill("users", "id int PRIMARY KEY", "n", 4)
-    site.fill("mails", "u int, body text, FOREIGN KEY (u) REFERENCES users (id)", "1 + n % 4, repeat('x', 4000)", 200)
+    site.fill("mails", "u int NOT NULL, body text, FOREIGN KEY (u) REFERENCES users (id)",
+              "1 + n % 4, repeat('x', 4000)", 200)
     site.fill("notes", "id int PRIMARY KEY, u int, body text, FOREIGN KEY (u) REFERENCES users (id) ON DELETE SET NULL",
               "n, 1, repeat('x', 4000)", 20)
     tables = "users", "mails", "notes"
@@ -297,7 +301,7 @@ def transactions_shrink_to_what_the_server_takes(site):
 def a_column_is_not_taken_for_a_reference_to_a_join_table(site):
     site.fill("auth_user", "id int PRIMARY KEY", "n", 9)
     site.fill("auth_group", "id int PRIMARY KEY", "n", 9)
-    site.fill("auth_user_groups", "id int PRIMARY KEY, user_id int REFERENCES auth_user (id),"
+    site.fill("auth_user_groups", "id int PRIMARY KEY, user_id int NOT NULL REFERENCES auth_user (id),"
               " group_id int REFERENCES auth_group (id)", "n, n, n", 9)
     site.fill("chords", "id int PRIMARY KEY, group_id int", "n, n", 9)
     site.fill("notes", "id int PRIMARY KEY, user_id int", "n, n", 9)

@@ -377,7 +377,8 @@ def use_every_command(db):
 @case(POOL)
 def a_pool_neither_changes_values_nor_keeps_anything(db):
     db.fill("parent", "id int PRIMARY KEY, tenant int", "n, n % 2", 60)
-    db.fill("child", "id int PRIMARY KEY, parent int REFERENCES parent, size float8, at timestamptz, data bytea,"
+    db.fill("child", "id int PRIMARY KEY, parent int NOT NULL REFERENCES parent, size float8, at timestamptz,"
+            " data bytea,"
             " span interval",
             "n, n, n / 3.0::float8, '2020-01-01'::date + n, int4send(n), n * interval '-1 day 1 s'", 60)
     db.sql("CREATE TABLE parts (LIKE child INCLUDING INDEXES) PARTITION BY RANGE (id);"

@@ -49,7 +49,8 @@ class Trial:
         self.query("".join(f"CREATE TABLE t_{job} (id int PRIMARY KEY, n int); INSERT INTO t_{job} VALUES {values};"
                            for job in JOBS) +
                    "CREATE TABLE history (id int PRIMARY KEY, n int);"
-                   "CREATE TABLE child (id int PRIMARY KEY, n int, FOREIGN KEY (n) REFERENCES t_children (id));"
+                   "CREATE TABLE child (id int PRIMARY KEY, n int NOT NULL,"
+                   " FOREIGN KEY (n) REFERENCES t_children (id));"
                    f"INSERT INTO child VALUES {values}")
         self.whole = {job: self.rows(job) for job in self.jobs}
         if db.dialect == "postgres":

@@ -135,7 +135,8 @@ def test_kills_at_fault_points_change_nothing(site):
 @case("sqlite", long=ALL)
 def test_a_row_written_again_after_a_crash_costs_no_others(site):
     """The children have no key, so the parent is the only row that could show whether the batch was committed."""
-    site.sql("CREATE TABLE users (id int PRIMARY KEY, has_left int); CREATE TABLE log (u int REFERENCES users (id));"
+    site.sql("CREATE TABLE users (id int PRIMARY KEY, has_left int);"
+             "CREATE TABLE log (u int NOT NULL REFERENCES users (id));"
              "INSERT INTO users VALUES (1, 1), (2, 0), (3, 1); INSERT INTO log VALUES (1), (1), (2), (3)")
     before = site.content()
     site.purge(*LEFT, code=KILLED, DROVER_FAULT="family.committed=kill")
@@ -168,14 +169,15 @@ def test_odd_values_rings_and_large_families_come_back(site):
         "sqlite": ("a, b, c, d, e", "0.1 + 0.2, x'00ff', -9223372036854775808, 'a' || char(0) || 'b', 2.0"),
     }[site.dialect]
     site.sql("CREATE TABLE users (id int PRIMARY KEY, has_left int, friend int REFERENCES users (id));"
-             f"CREATE TABLE log (u int REFERENCES users (id), {columns}, big text, g int GENERATED ALWAYS AS (u) "
+             f"CREATE TABLE log (u int NOT NULL REFERENCES users (id), {columns}, big text,"
+             " g int GENERATED ALWAYS AS (u) "
              f"STORED); CREATE TABLE notes (id int PRIMARY KEY, u int REFERENCES users (id) ON DELETE SET NULL, "
              f"{columns}); INSERT INTO users VALUES (9, 0, NULL), (1, 1, 1), (2, 0, 1), (3, 0, 2), (4, 0, 3);"
              f"UPDATE users SET friend = 4 WHERE id = 1; INSERT INTO notes VALUES (1, 2, {values});"
              "INSERT INTO log (u, a, b, c, d, e, big) VALUES " + ",".join([f"(3, {values}, '{'x' * 9000}')"] * 7))
     before = site.content()
-    site.purge(*LEFT, "--batch-max", "3", "--batch-bytes", "16KB", code=KILLED,
-               DROVER_FAULT="archive.put.synced@4=kill")
+    site.purge(*LEFT, "--accept=deleted-children:users.friend", "--batch-max", "3", "--batch-bytes", "16KB",
+               code=KILLED, DROVER_FAULT="archive.put.synced@4=kill")
     site.drover(*GO_ON)
     same((site.numbers("SELECT id FROM users"), site.report()["erased"]), ([9], 11))
     roll_back(site, before)
@@ -185,7 +187,7 @@ def test_odd_values_rings_and_large_families_come_back(site):
 def test_a_part_of_a_table_without_a_key_is_archived_as_it_is_deleted(site):
     """The rows differ only in ways that MySQL's comparisons or its casts to text overlook."""
     site.sql("CREATE TABLE users (id int PRIMARY KEY, has_left int); INSERT INTO users VALUES (1, 1), (2, 0);"
-             "CREATE TABLE log (u int REFERENCES users (id), t char(3), f float, j json, p point)")
+             "CREATE TABLE log (u int NOT NULL REFERENCES users (id), t char(3), f float, j json, p point)")
     rows = [f"(1, {t}, {f}, '[1]', POINT(1, 2))" for t in ("'a'", "'A'", "''", "NULL") for f in (16777215, 16777214)]
     site.sql("INSERT INTO log VALUES (2, 'a', 0, NULL, NULL), " + ",".join(rows * 2))
     query = "SELECT u, hex(t), f * 1e0, j, ST_AsText(p) FROM log ORDER BY 1, 2, 3"
@@ -213,7 +215,7 @@ def test_odd_keys_names_and_operators(site):
              f"""INSERT INTO {table} VALUES ('1', b'01', '["_x"]'), ('2', b'01', '["ax"]'), ('2', b'10', '["_x"]');"""
              "INSERT INTO log VALUES (1, '1', b'01'), (2, '2', b'01'), (3, '2', b'10')")
     before = site.content()
-    site.purge("--table", "a.b?", "--where", where, "--with-children")
+    site.purge("--table", "a.b?", "--where", where, "--with-children", "--accept=deleted-children:log.s+b")
     same(site.numbers("SELECT n FROM log"), [2])
     roll_back(site, before)
 
@@ -272,7 +274,7 @@ def test_a_ring_with_a_conflict_does_not_cost_the_others(site):
 def test_a_tenant_goes_and_others_stay(site):
     site.sql("CREATE TABLE projects (id int PRIMARY KEY, account int); CREATE TABLE audit (account int);"
              "CREATE TABLE tasks (id int PRIMARY KEY, account int, p int REFERENCES projects (id));"
-             "CREATE TABLE files (id int PRIMARY KEY, t int REFERENCES tasks (id));"
+             "CREATE TABLE files (id int PRIMARY KEY, t int NOT NULL REFERENCES tasks (id));"
              "INSERT INTO projects VALUES (1, 42), (2, 42), (3, 0); INSERT INTO audit VALUES (42), (42), (0);"
              "INSERT INTO tasks VALUES (1, 42, 1), (2, 0, 2), (3, 42, 3); INSERT INTO files VALUES (1, 1), (2, 2)")
     before = site.content()
@@ -472,7 +474,7 @@ def test_links_cross_schemas_but_not_tenants(site):
         site.as_root("GRANT ALL ON billing.* TO drover")
     site.sql("CREATE SCHEMA billing; CREATE TABLE users (id int PRIMARY KEY, account int);"
              "CREATE TABLE billing.users (id int PRIMARY KEY, account int, "
-             f"u int REFERENCES {site.database}.users (id));"
+             f"u int NOT NULL REFERENCES {site.database}.users (id));"
              "CREATE TABLE cards (b int REFERENCES billing.users (id) ON DELETE CASCADE);"
              "CREATE TABLE billing.log (b int); INSERT INTO users VALUES (1, 42), (2, 42), (3, 0);"
              "INSERT INTO billing.users VALUES (4, 42, 1), (5, 0, 2), (6, 0, 3);"
@@ -595,7 +597,7 @@ def check_set_default(site):
 @case("postgres")
 def test_a_partitioned_child_in_another_schema_gets_an_index_and_comes_back(site):
     create_shop(site, 4)
-    site.sql("CREATE SCHEMA other; CREATE TABLE other.log (u int REFERENCES users) PARTITION BY LIST (u);"
+    site.sql("CREATE SCHEMA other; CREATE TABLE other.log (u int NOT NULL REFERENCES users) PARTITION BY LIST (u);"
              "CREATE TABLE other.a PARTITION OF other.log FOR VALUES IN (1);"
              "CREATE TABLE other.b PARTITION OF other.log DEFAULT;"
              "INSERT INTO other.log SELECT n % 2 + 1 FROM generate_series(1, 40) n")
@@ -684,6 +686,9 @@ def test_a_child_that_arrives_after_the_plan_does_not_pass_the_limit(site):
     same(site.report()["erased"], 40)
 
 
+LATEST = "--accept=deleted-children:pages.latest"
+
+
 def create_wiki(site):
     """User 1 wrote the latest revision of user 2's page. User 3 has only a revision, and a cascading tag."""
     site.sql("""CREATE TABLE users (id int PRIMARY KEY);
@@ -702,30 +707,89 @@ def plan_of_user(site, user, *options):
                                  "--dry-run", "--json"))
 
 
-def warned_of(plan):
-    """The columns that each warning about a nullable key names."""
-    return [re.findall(r"\w+\.\w+", warning["message"]) for warning in plan["warnings"]
-            if "subject erase" in warning["message"]]
+def decisions(site, *words):
+    """The columns whose rows a purge asks about."""
+    process = site.start("sql", "purge", "--url", site.url, *words, "--dry-run", "--json")
+    errors = process.communicate(timeout=600)[1]
+    refusals = json.loads(errors.splitlines()[-1])["error"]["refusals"] if process.returncode else []
+    return [each["accept"].removeprefix("deleted-children:") for each in refusals if each["accept"]]
 
 
-@case("sqlite", long=("sqlite", "postgres"))
-def test_rows_that_go_by_a_nullable_key_get_one_warning(site):
+@case("sqlite", "postgres", "mariadb", long=ALL)
+def test_rows_on_a_nullable_key_need_a_decision(site):
+    def asked(user, *options):
+        return decisions(site, "--table", "users", "--where", f"id = {user}", "--with-children", *options)
+
     create_wiki(site)
-    same(warned_of(plan_of_user(site, 1)), [["pages.latest"]])
-    same(warned_of(plan_of_user(site, 2)), [["pages.owner"]])
-    same(warned_of(plan_of_user(site, 3)), [])
-    same(warned_of(plan_of_user(site, 1, "--keep", "pages")), [])
-    same(warned_of(plan_of_user(site, 1, "--relation", "pages.latest=revisions")), [])
+    same(asked(1), ["pages.latest"])
+    same(asked(2), ["pages.owner"])
+    same(asked(3), [])
+    for option in ("--keep=pages", "--relation=pages.latest=revisions", "--set-null=pages.latest", LATEST):
+        same(asked(1, option), [])
+    before = site.content()
+    said = site.purge("--table", "users", "--where", "id = 1", "--with-children", code=REFUSED)
+    assert "deleted-children:pages.latest" in said and "--set-null pages.latest" in said, said
+    site.drover("sql", "run", "--url", site.url, "DELETE FROM users WHERE id = 1", "--with-children", "--yes",
+                code=REFUSED)
+    same(site.content(), before)
+    site.purge("--table", "users", "--where", "id = 1", "--with-children", LATEST)
+    same(site.numbers("SELECT id FROM pages"), [2])
+    roll_back(site, before)
+
+
+def create_desk(site, users=12):
+    """Those who have left invited each other, and their tickets are assigned to the next of them."""
+    site.sql("CREATE TABLE users (id int PRIMARY KEY, has_left int, inviter int REFERENCES users (id));"
+             "CREATE TABLE boards (id int PRIMARY KEY, owner int NOT NULL REFERENCES users (id));"
+             "CREATE TABLE tickets (id int PRIMARY KEY, board int NOT NULL REFERENCES boards (id),"
+             " assignee int REFERENCES users (id))")
+    site.insert("users", [(n, 1, n - 1 if n % 3 > 1 else None) for n in range(1, users + 1)] + [(0, 0, None)])
+    site.insert("boards", [(n, n) for n in range(users + 1)])
+    site.insert("tickets", [(n, n, n % users + 1) for n in range(1, users + 1)])
+
+
+@case("sqlite", "postgres", "mariadb", long=ALL)
+def test_rows_that_go_anyway_need_no_decision(site):
+    create_desk(site)
+    before = site.content()
+    for batch in "3", "500":
+        site.forget()
+        site.purge(*LEFT, "--batch-max", batch)
+        same([site.numbers(f"SELECT id FROM {table}") for table in site.tables], [[0], [0], []])
+        roll_back(site, before)
+    site.sql("UPDATE users SET inviter = 5 WHERE id = 0")
+    same(decisions(site, *LEFT), ["users.inviter"])
+
+
+@case("sqlite")
+def test_rows_that_another_slice_of_a_list_selects_go_too(site):
+    create_desk(site, 3000)
+    site.sql("CREATE INDEX a ON users (inviter); CREATE INDEX b ON boards (owner); CREATE INDEX c ON tickets (board);"
+             "CREATE INDEX d ON tickets (assignee); UPDATE users SET inviter = 1 WHERE id = 3000")
+    keys = pathlib.Path(site.folder, "keys")
+    keys.write_text("".join(f"{n}\n" for n in range(1, 3001)))
+    site.purge("--table", "users", "--keys-from", str(keys), "--with-children")
+    same(site.numbers("SELECT id FROM users"), [0])
+
+
+@case("sqlite", "postgres", "mariadb", long=ALL)
+def test_rows_that_come_to_a_nullable_key_during_the_run_stay(site):
+    create_desk(site)
+    interrupt(site, *LEFT, "--batch-max", "3")
+    site.sql("INSERT INTO users VALUES (50, 0, 3); INSERT INTO tickets VALUES (50, 0, 9)")
+    site.drover(*GO_ON, code=BLOCKED)
+    same(site.numbers("SELECT id FROM users"), [0, 3, 9, 50])
+    same(site.numbers("SELECT id FROM tickets WHERE board = 0"), [50])
+    same(sorted(decisions(site, *LEFT)), ["tickets.assignee", "users.inviter"])
 
 
 @case("sqlite", long=("sqlite", "postgres"))
-def test_a_relation_that_sets_null_keeps_the_rows_without_a_warning(site):
+def test_a_relation_that_sets_null_keeps_the_rows_without_a_decision(site):
     create_wiki(site)
     job = pathlib.Path(site.folder, "job.json")
     job.write_text(json.dumps({"kind": "sql.purge-family", "store": site.url, "table": "users", "where": "id = 1",
                                "relations": [dict(table="pages", column="latest", of="revisions",
                                                   on_delete="set null")]}))
-    same(warned_of(json.loads(site.drover("run", str(job), "--dry-run", "--json"))), [])
     site.drover("run", str(job), "--yes")
     same(site.numbers("SELECT id FROM pages WHERE latest IS NULL"), [1, 2])
 
@@ -733,7 +797,7 @@ def test_a_relation_that_sets_null_keeps_the_rows_without_a_warning(site):
 @case("sqlite")
 def test_a_table_that_two_keys_reach_is_counted_once_and_under_the_key_with_rows(site):
     create_wiki(site)
-    plan = plan_of_user(site, 1)
+    plan = plan_of_user(site, 1, LATEST)
     above = {}
     for line in plan["layout"]["tree"]:
         above[line["depth"]] = line

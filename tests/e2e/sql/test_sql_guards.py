@@ -82,8 +82,8 @@ class Asker(Site):
 
     def parents(self, rule, children=3):
         self.fill("cart", "id int PRIMARY KEY", "n", 8)
-        self.fill("line", f"id int PRIMARY KEY, cart int, FOREIGN KEY (cart) REFERENCES cart (id) ON DELETE {rule}",
-                  "n, n", children)
+        self.fill("line", f"id int PRIMARY KEY, cart int{' NOT NULL' * (rule != 'SET NULL')},"
+                  f" FOREIGN KEY (cart) REFERENCES cart (id) ON DELETE {rule}", "n, n", children)
 
 
 @case(*ALL)
@@ -269,7 +269,8 @@ def the_heirs_of_a_child_share_its_fate(db):
                f"CREATE TABLE {t}_bare (PRIMARY KEY (id)) INHERITS ({t});"
                + "".join(f"INSERT INTO {t}{end} VALUES (1, 1), (2, 2);" for end in ("", "_own", "_bare")))
     whole = [db.rows(t, columns="tableoid, *") for t in tables]
-    db.purge("payer", "id = 1", "--with-children")
+    db.purge("payer", "id = 1", "--with-children",
+             *(f"--accept=deleted-children:payment{end}.payer" for end in ("", "_own", "_bare")))
     assert db.rows("payment") == ["2\t2"] * 3 and db.rows("seen", "payer IS NULL", "id") == ["1"] * 3
     db.drover("rollback", "1", "--yes")
     assert [db.rows(t, columns="tableoid, *") for t in tables] == whole
@@ -542,10 +543,10 @@ def rows_that_a_login_may_only_read_block_the_run(db):
 @case("postgres")
 def a_partition_without_the_foreign_key_of_its_siblings_gets_no_orphans(db):
     db.fill("cart", "id int PRIMARY KEY", "n", 8)
-    db.sql("CREATE TABLE line (id int PRIMARY KEY, cart int) PARTITION BY RANGE (id);"
+    db.sql("CREATE TABLE line (id int PRIMARY KEY, cart int NOT NULL) PARTITION BY RANGE (id);"
            "CREATE TABLE line_1 PARTITION OF line FOR VALUES FROM (1) TO (2);"
            "ALTER TABLE line_1 ADD FOREIGN KEY (cart) REFERENCES cart;"
-           "CREATE TABLE line_2 (cart int, id int NOT NULL);"
+           "CREATE TABLE line_2 (cart int NOT NULL, id int NOT NULL);"
            "ALTER TABLE line ATTACH PARTITION line_2 FOR VALUES FROM (2) TO (3);"
            "INSERT INTO line VALUES (1, 1), (2, 2);")
     db.accepts((FILTER, PLAIN), "cart", stays="id <= 2 OR id > 5")

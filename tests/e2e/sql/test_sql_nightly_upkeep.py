@@ -30,7 +30,7 @@ def run_later(db, offset, *words):
 
 def family(db, name):
     db.fill(name, "id int PRIMARY KEY, note text", "n, 'x'")
-    db.fill(f"{name}_notes", f"id int PRIMARY KEY, u int, FOREIGN KEY (u) REFERENCES {name} (id)", "n, n")
+    db.fill(f"{name}_notes", f"id int PRIMARY KEY, u int NOT NULL, FOREIGN KEY (u) REFERENCES {name} (id)", "n, n")
     db.sql(f"CREATE INDEX {name}_u ON {name}_notes (u);")
     return [db.rows(name), db.rows(f"{name}_notes")]
 

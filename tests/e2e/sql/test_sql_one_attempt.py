@@ -110,16 +110,16 @@ def files_policies_and_http_get_all_keys(site):
 def make_users(site, children):
     site.fill("users", "id int PRIMARY KEY", "n", rows=40)
     for n in range(children):
-        site.fill(f"notes_{n}", "id int PRIMARY KEY, author int, FOREIGN KEY (author) REFERENCES users (id)", "n, n",
-                  rows=10)
+        site.fill(f"notes_{n}", "id int PRIMARY KEY, author int NOT NULL, FOREIGN KEY (author) REFERENCES users (id)",
+                  "n, n", rows=10)
 
 
-@case(*ENGINES)
+@case("sqlite", "postgres")  # InnoDB has an index for every foreign key
 def hints_are_for_terminals_and_dry_runs(site):
     make_users(site, 1)
     job = ("users", "--with-children", "--yes", "--where")
     warnings = json.loads(purge(site, *job, "id < 3", "-n", "--json").stdout)["warnings"]
-    same((warnings[0]["code"], warnings[0]["risk"]), ("nullable_key", "loss"))
+    same([warning["code"] for warning in warnings], ["child_needs_index"])
     dry_run = purge(site, *job, "id < 3", "-n").stdout
     for _ in "due", "nothing due":
         run = purge(site, *job, "id < 3", "--quiet")

@@ -21,7 +21,7 @@ def protecting(db, *patterns):
 
 def create(db):
     db.fill("invoices", "id int PRIMARY KEY", "n", 9)
-    db.fill("items", "id int PRIMARY KEY, up int, FOREIGN KEY (up) REFERENCES invoices (id)", "n, 9", 2)
+    db.fill("items", "id int PRIMARY KEY, up int NOT NULL, FOREIGN KEY (up) REFERENCES invoices (id)", "n, 9", 2)
 
 
 @case("postgres")

@@ -147,7 +147,7 @@ def a_misfit_does_not_keep_other_statements_from_being_restored(site):
 @case("sqlite")
 def a_row_comes_back_with_its_children(site):
     create(site)
-    site.fill("items", "id int PRIMARY KEY, owner int REFERENCES orders (id)", "n, n", 12)
+    site.fill("items", "id int PRIMARY KEY, owner int NOT NULL REFERENCES orders (id)", "n, n", 12)
     site.sql("CREATE INDEX by_owner ON items (owner);")
     run(site, "UPDATE orders SET price = 0 WHERE id < 4;\nDELETE FROM orders WHERE id < 3;", "--with-children")
     assert lines_and_keys(answer(site, "archive", "show", "1", "id=1")["rows"]) == [("line 1", "1"), ("line 2", "1")]

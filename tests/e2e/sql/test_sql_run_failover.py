@@ -30,7 +30,8 @@ def create(site):
     site.fill("people", "id int PRIMARY KEY, phone varchar(20), mobile varchar(20)", "n, n, NULL", 60)
     site.sql("UPDATE people SET phone = NULL WHERE id > 40;")
     site.fill("logs", "id int PRIMARY KEY, level int", "n, 1", 60)
-    site.fill("calls", "id int PRIMARY KEY, person int, FOREIGN KEY (person) REFERENCES people (id)", "n, n", 60)
+    site.fill("calls", "id int PRIMARY KEY, person int NOT NULL, FOREIGN KEY (person) REFERENCES people (id)", "n, n",
+              60)
     site.sql("CREATE INDEX by_person ON calls (person);")
     return contents(site)
 

@@ -44,7 +44,7 @@ def totals(site, sql, *words, url=None):
 @case("sqlite", "postgres")
 def a_total_is_exact_only_if_every_line_is(site):
     create_users(site)
-    site.fill("notes", "id int PRIMARY KEY, uid int REFERENCES users (id)", "n, n + 20", rows=9)
+    site.fill("notes", "id int PRIMARY KEY, uid int NOT NULL REFERENCES users (id)", "n, n + 20", rows=9)
     independent = DEACTIVATE + "DELETE FROM notes WHERE id <= 5;"
     assert totals(site, independent) == ["15"] * 3
     assert "approximate" not in plan(site, independent)["layout"]
@@ -81,7 +81,7 @@ def an_untested_undo_names_its_line(site):
 @case("sqlite", "postgres")
 def an_untested_undo_names_the_line_whose_rows_are_still_referenced(site):
     create_users(site)
-    site.fill("notes", "id int PRIMARY KEY, uid int REFERENCES users (id)", "n, n", rows=9)
+    site.fill("notes", "id int PRIMARY KEY, uid int NOT NULL REFERENCES users (id)", "n, n", rows=9)
     planned = plan(site, DEACTIVATE + "DELETE FROM notes WHERE uid <= 5;\nDELETE FROM users WHERE id <= 5;")
     reason = planned["undo_untested"]
     assert reason.startswith("line 3 can delete no row yet"), reason  # wording: only the sentence has the line

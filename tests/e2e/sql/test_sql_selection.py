@@ -115,7 +115,8 @@ def a_fixed_row_stays_if_the_application_changes_why_it_was_chosen(db):
 @case(*SOME, long=ALL)
 def a_subquery_on_a_child_table_is_not_affected_by_the_purge(db):
     db.fill("owners", "id int PRIMARY KEY", "n", 120)
-    db.fill("owned", "id int PRIMARY KEY, up int, FOREIGN KEY (up) REFERENCES owners(id)", "n, n % 100 + 1", 200)
+    db.fill("owned", "id int PRIMARY KEY, up int NOT NULL, FOREIGN KEY (up) REFERENCES owners(id)", "n, n % 100 + 1",
+            200)
     purge_there_and_back(db, "owners", "id <= 80 AND (SELECT count(*) FROM owned) > 190", CHILDREN, batch=10)
     for where in ("id <= 90 AND (SELECT max(o.id) FROM owned o WHERE o.up = owners.id) <= 200",
                   "id <= 90 AND NOT EXISTS (SELECT 1 FROM owned WHERE up = owners.id AND owned.id > 200)"):
@@ -204,7 +205,8 @@ def a_long_list_is_purged_without_its_file(db):
     db.drover("run", "1", "--yes")
     assert ids(db, "listed") == {n * 9 for n in range(1, 901) if n % 2 == 0 or n * 9 > 7000}
     db.drover("rollback", "1", "--yes")
-    db.fill("listed_parts", "id int PRIMARY KEY, up int, FOREIGN KEY (up) REFERENCES listed(id)", "n, n * 90", 80)
+    db.fill("listed_parts", "id int PRIMARY KEY, up int NOT NULL, FOREIGN KEY (up) REFERENCES listed(id)",
+            "n, n * 90", 80)
     purge_listed(db, "listed", listed)
     assert count(db, "listed") == 900 - 777 + 77
     db.drover("rollback", "1", "--yes")

@@ -102,7 +102,7 @@ def it_runs_in_the_zone_of_a_new_session(site):
 @case("sqlite", long=ENGINES)
 def children_wait_until_an_admin_removes_it(site):
     create(site)
-    site.fill("c", "id int PRIMARY KEY, t int, FOREIGN KEY (t) REFERENCES t (id)", "n, n", rows=9)
+    site.fill("c", "id int PRIMARY KEY, t int NOT NULL, FOREIGN KEY (t) REFERENCES t (id)", "n, n", rows=9)
     job = {"kind": "sql.run", "store": site.url, "tuning": {"throttle_query": QUERY}, "with_children": True,
            "allow_scan": True, "sql": "DELETE FROM t WHERE id < 5; UPDATE t SET n = 1 WHERE id = 9"}
     with daemon(site) as call:

@@ -263,7 +263,7 @@ def a_hypertable_is_a_child_or_the_root(site):
         whole = site.rows("metrics")
         for table, where, gone in ("devices", "id = 3", "device = 3"), ("metrics", OLD, OLD):
             kept = site.rows("metrics", f"NOT {gone}")
-            site.purge(table, where, "--with-children", "--allow-no-key")
+            site.purge(table, where, "--with-children", "--allow-no-key", "--accept=deleted-children:metrics.device")
             assert site.rows("metrics") == kept
             site.comes_back(whole)
 

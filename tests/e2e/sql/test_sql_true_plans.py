@@ -91,7 +91,7 @@ def a_tiny_table_is_judged_like_a_large_one(site):
     judge_children(site, 4)
 
 
-def make_partitioned(site, name, indexed, columns="build int REFERENCES builds (id)", rows="id FROM builds"):
+def make_partitioned(site, name, indexed, columns="build int NOT NULL REFERENCES builds (id)", rows="id FROM builds"):
     site.sql(f"""CREATE TABLE {name} (id int PRIMARY KEY, {columns}) PARTITION BY RANGE (id);
                  CREATE TABLE {name}_low PARTITION OF {name} FOR VALUES FROM (0) TO (100);
                  CREATE TABLE {name}_high PARTITION OF {name} DEFAULT;

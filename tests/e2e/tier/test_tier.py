@@ -40,7 +40,8 @@ class Events(Site):
 
     def add_notes(self):
         """Two for every fifth of the first 500 events."""
-        self.fill("notes", "id INTEGER PRIMARY KEY, event_id INTEGER, FOREIGN KEY (event_id) REFERENCES events (id)",
+        self.fill("notes", "id INTEGER PRIMARY KEY, event_id INTEGER NOT NULL,"
+                  " FOREIGN KEY (event_id) REFERENCES events (id)",
                   "n, 5 * ((n - 1) % 100 + 1)", 200)
         self.sql("CREATE INDEX by_event ON notes (event_id);")
 

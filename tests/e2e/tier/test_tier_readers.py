@@ -263,9 +263,9 @@ def the_view_rounds_nothing_when_a_type_changes(site):
 def children_land_in_their_parents_month(site):
     lake = Lake(site)
     site.fill("orders", "id integer PRIMARY KEY, created date", f"n, {day_of_2020(site, 'n % 3 * 31')}", rows=12)
-    site.fill("items", "id integer PRIMARY KEY, up integer, FOREIGN KEY (up) REFERENCES orders (id)",
+    site.fill("items", "id integer PRIMARY KEY, up integer NOT NULL, FOREIGN KEY (up) REFERENCES orders (id)",
               "n, CASE WHEN n > 36 THEN 5 ELSE n % 12 + 1 END", rows=90)  # order 5 is larger than a batch
-    site.fill("notes", "id integer PRIMARY KEY, up integer, FOREIGN KEY (up) REFERENCES items (id)",
+    site.fill("notes", "id integer PRIMARY KEY, up integer NOT NULL, FOREIGN KEY (up) REFERENCES items (id)",
               "n, n % 90 + 1", rows=180)
     site.sql("CREATE INDEX items_up ON items (up); CREATE INDEX notes_up ON notes (up);")
     tables = {"orders": "id, created", "items": "id, up", "notes": "id, up"}
@@ -295,12 +295,14 @@ def rows_that_are_reached_through_their_own_table_land_in_their_roots_month(site
     site.fill("comments", "id integer PRIMARY KEY, post integer, up integer, FOREIGN KEY (post) REFERENCES posts (id),"
               " FOREIGN KEY (up) REFERENCES comments (id)",
               "n, CASE WHEN n <= 3 THEN n END, CASE WHEN n > 3 THEN n - 3 END", rows=12)
-    site.fill("votes", "id integer PRIMARY KEY, up integer, FOREIGN KEY (up) REFERENCES comments (id)", "n, n", rows=12)
+    site.fill("votes", "id integer PRIMARY KEY, up integer NOT NULL, FOREIGN KEY (up) REFERENCES comments (id)",
+              "n, n", rows=12)
     site.sql("CREATE INDEX by_post ON comments (post); CREATE INDEX by_up ON comments (up);"
              " CREATE INDEX by_comment ON votes (up);")
     site.sql("UPDATE comments SET post = NULL, up = id + 3 WHERE id IN (1, 4, 7);"  # this thread has falling keys
              " UPDATE comments SET post = 1, up = NULL WHERE id = 10;")
-    lake.purge("posts", "id > 0", "--with-children", batch=3)
+    lake.purge("posts", "id > 0", "--with-children", "--accept=deleted-children:comments.post",
+               "--accept=deleted-children:comments.up", batch=3)
     for table in "comments", "votes":
         same(ids_by_period(lake, table), {f"2020-0{n}": [*range(n, 13, 3)] for n in (1, 2, 3)}, table)
 
@@ -311,12 +313,14 @@ def a_child_of_a_table_that_is_reached_twice_lands_in_its_roots_month(site):
     lake = Lake(site)
     site.fill("orders", "id integer PRIMARY KEY, created date", f"n, {day_of_2020(site, '(n - 1) * 31')}", rows=2)
     for table, parent in ("shipments", "orders"), ("parcels", "shipments"):
-        site.fill(table, f"id integer PRIMARY KEY, up integer UNIQUE, FOREIGN KEY (up) REFERENCES {parent} (id)",
+        site.fill(table, f"id integer PRIMARY KEY, up integer NOT NULL UNIQUE,"
+                  f" FOREIGN KEY (up) REFERENCES {parent} (id)",
                   "n, n", rows=2)
     site.fill("refunds", "id integer PRIMARY KEY, up integer UNIQUE, parcel integer UNIQUE,"
               " FOREIGN KEY (up) REFERENCES orders (id), FOREIGN KEY (parcel) REFERENCES parcels (id)",
               "n, CASE WHEN n <= 2 THEN n END, CASE WHEN n > 2 THEN n - 2 END", rows=4)
-    lake.purge("orders", "id > 0", "--with-children")
+    lake.purge("orders", "id > 0", "--with-children", "--accept=deleted-children:refunds.up",
+               "--accept=deleted-children:refunds.parcel")
     same(ids_by_period(lake, "refunds"), {"2020-01": [1, 3], "2020-02": [2, 4]})
 
 

@@ -57,7 +57,7 @@ def test_a_row_that_a_trigger_made_in_an_earlier_batch_is_listed(site):
 def test_children_that_count_each_other_keep_their_values(site):
     site.sql("CREATE TABLE p (id int PRIMARY KEY); INSERT INTO p VALUES (1), (2)")
     for table in "az":
-        site.sql(f"CREATE TABLE {table} (id int PRIMARY KEY, p int, n int, FOREIGN KEY (p) REFERENCES p (id));"
+        site.sql(f"CREATE TABLE {table} (id int PRIMARY KEY, p int NOT NULL, n int, FOREIGN KEY (p) REFERENCES p (id));"
                  f"CREATE INDEX by_{table} ON {table} (p); INSERT INTO {table} VALUES (1, 1, 5), (2, 1, 5), (3, 2, 5)")
     before = site.content()
     for event, row in ("INSERT", "NEW"), ("DELETE", "OLD"):

@@ -291,10 +291,10 @@ class Shop:
         ring = link("latest", "orders", "")
         db.sql(f"""CREATE TABLE users (id int PRIMARY KEY, name varchar(9), boss int, latest int,
                        {link("boss", "users", "ON DELETE SET NULL")}{f", {ring}" * (db.kind == "sqlite")});
-            CREATE TABLE orders (id int PRIMARY KEY, owner int, {link("owner", "users", "")});
+            CREATE TABLE orders (id int PRIMARY KEY, owner int NOT NULL, {link("owner", "users", "")});
             CREATE TABLE items (o int, n int, PRIMARY KEY (o, n), {link("o", "orders", "ON DELETE CASCADE")});
             CREATE TABLE notes (id int PRIMARY KEY, kind varchar(9), about int);
-            CREATE TABLE clicks (who int, what int, {link("who", "users", "")});
+            CREATE TABLE clicks (who int NOT NULL, what int, {link("who", "users", "")});
             CREATE TABLE posts (id int PRIMARY KEY, editor int, {link("editor", "users", "ON DELETE SET NULL")});
             CREATE TABLE mails (a int, b int, PRIMARY KEY (a, b), {link("a", "users", "")}, {link("b", "users", "")});
             {f"ALTER TABLE users ADD {ring};" * (db.kind != "sqlite")}""")
@@ -333,7 +333,8 @@ class Shop:
         return sorted(left)
 
     def purge(self, batch=100):
-        self.db.purge("users", "id <= 8", "--with-children", "--relation", json.dumps(RELATION), batch=batch)
+        self.db.purge("users", "id <= 8", "--with-children", "--relation", json.dumps(RELATION),
+                      "--accept=deleted-children:users.latest", batch=batch)
         self.gone = set(range(1, 9))
         assert self.dump() == self.without(self.gone)
 
@@ -412,7 +413,7 @@ def a_family_is_copied_whole_or_one_table_of_it(db):
 def a_family_goes_into_another_engine(db):
     source = new_file(db, "source")
     source.sql("""CREATE TABLE guests (id INTEGER PRIMARY KEY, name TEXT, share REAL, photo BLOB);
-        CREATE TABLE stays (guest INTEGER REFERENCES guests (id), nights INTEGER);
+        CREATE TABLE stays (guest INTEGER NOT NULL REFERENCES guests (id), nights INTEGER);
         INSERT INTO guests VALUES (1, 'a''b', 0.1, x'00ff'), (2, NULL, NULL, NULL), (3, '', 0, x'');
         INSERT INTO stays VALUES (1, 2), (1, 2), (2, 5), (3, 1);""")
     source.purge("guests", "id <= 2", "--with-children")

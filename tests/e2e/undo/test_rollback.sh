@@ -155,7 +155,7 @@ back 1 --undo-later
 same "until the option says otherwise" "$(rows 'c WHERE id <= 100 AND t_id IS NULL')" 0
 
 make_table
-sql "CREATE TABLE c(id INTEGER PRIMARY KEY, t_id INTEGER REFERENCES t); CREATE INDEX c_t ON c(t_id);
+sql "CREATE TABLE c(id INTEGER PRIMARY KEY, t_id INTEGER NOT NULL REFERENCES t); CREATE INDEX c_t ON c(t_id);
      INSERT INTO c SELECT value, value FROM generate_series(1, 400)"
 later t 'id <= 100' --with-children
 back 1

@@ -33,7 +33,7 @@ def begin(db):
     shutil.rmtree(db.data, ignore_errors=True)
     db.sql("DROP TABLE IF EXISTS orders; DROP TABLE IF EXISTS users;")
     db.fill("users", "id int PRIMARY KEY, name varchar(40)", "n, 'ann'")
-    db.fill("orders", "id int PRIMARY KEY, user_id int, FOREIGN KEY (user_id) REFERENCES users (id)", "n, n")
+    db.fill("orders", "id int PRIMARY KEY, user_id int NOT NULL, FOREIGN KEY (user_id) REFERENCES users (id)", "n, n")
     return contents(db)
 
 

@@ -181,7 +181,7 @@ class Trial:
         for parent, table in zip(TABLES, TABLES[1:]):
             rule = self.draw.choice(["CASCADE", "RESTRICT"])
             key = f", FOREIGN KEY (parent) REFERENCES {parent} (id) ON DELETE {rule}"
-            self.both(f"CREATE TABLE {table} (id {serial}, parent int, body text{key * self.with_children})",
+            self.both(f"CREATE TABLE {table} (id {serial}, parent int NOT NULL, body text{key * self.with_children})",
                       f"CREATE {'UNIQUE' * (table == 'profiles' and self.maybe())} INDEX by_{parent} "
                       f"ON {table} (parent)")
         for n in range(1, 9):
@@ -320,7 +320,7 @@ def test_triggers_are_followed_into_routines_and_other_tables(site):
     site.db.query("CREATE PROCEDURE bump(i int) " + ("LANGUAGE sql AS '{}'" if site.kind == "postgres" else "{}")
                   .format("UPDATE s SET n = n + 1 WHERE p = i"))
     for table in "az":
-        site.sql(f"CREATE TABLE {table} (id int PRIMARY KEY, p int, FOREIGN KEY (p) REFERENCES p (id));"
+        site.sql(f"CREATE TABLE {table} (id int PRIMARY KEY, p int NOT NULL, FOREIGN KEY (p) REFERENCES p (id));"
                  f"CREATE INDEX by_{table} ON {table} (p); INSERT INTO {table} VALUES (1, 1), (2, 2)")
         site.each(site.trigger(f"add_{table}", "AFTER INSERT", table, "CALL bump(NEW.p)"))
     site.each(site.trigger("touch", "AFTER UPDATE", "s", "UPDATE p SET at = now() WHERE id = NEW.p"))
@@ -336,7 +336,7 @@ def test_triggers_are_followed_into_routines_and_other_tables(site):
 @case(*ALL)
 def test_counters_rise_again_and_do_not_make_a_parent_a_conflict(site):
     site.sql("CREATE TABLE p (id int PRIMARY KEY, a int, n int); INSERT INTO p VALUES (1, 1, 2), (2, 2, 2);"
-             "CREATE TABLE c (id int PRIMARY KEY, p int, FOREIGN KEY (p) REFERENCES p (id));"
+             "CREATE TABLE c (id int PRIMARY KEY, p int NOT NULL, FOREIGN KEY (p) REFERENCES p (id));"
              "CREATE INDEX by_p ON c (p); INSERT INTO c VALUES (1, 1), (2, 1), (3, 2), (4, 2)")
     site.each([*site.trigger("up", "AFTER INSERT", "c", "UPDATE p SET n = n + 1 WHERE id = NEW.p"),
                *site.trigger("down", "AFTER DELETE", "c", "UPDATE p SET n = n - 1 WHERE id = OLD.p")])
@@ -356,7 +356,7 @@ def make_posts(site, up, down):
     site.each(f"DROP TABLE IF EXISTS {table}" for table in "csp")
     site.sql("CREATE TABLE p (id int PRIMARY KEY, a int, b int, n int, twice int GENERATED ALWAYS AS (2 * n) STORED);"
              "CREATE TABLE s (id int PRIMARY KEY, a int, b int, n int, FOREIGN KEY (id) REFERENCES p (id));"
-             "CREATE TABLE c (id int PRIMARY KEY, p int, FOREIGN KEY (p) REFERENCES p (id));"
+             "CREATE TABLE c (id int PRIMARY KEY, p int NOT NULL, FOREIGN KEY (p) REFERENCES p (id));"
              "CREATE INDEX by_p ON c (p); INSERT INTO p (id, a, n) VALUES (1, 1, 5), (2, 2, 5), (3, 3, 5);"
              "INSERT INTO s SELECT id, a, b, n FROM p;"
              "INSERT INTO c VALUES " + ", ".join(f"({n}, {n // 5})" for n in range(5, 20)))
@@ -501,7 +501,8 @@ def test_an_option_for_a_table_holds_for_those_that_inherit(site):
 
 @case(*ALL)
 def test_rows_of_the_application_are_not_taken_for_a_triggers_own(site):
-    site.sql("CREATE TABLE p (id int PRIMARY KEY); CREATE TABLE c (id int PRIMARY KEY, p int REFERENCES p (id));"
+    site.sql("CREATE TABLE p (id int PRIMARY KEY);"
+             "CREATE TABLE c (id int PRIMARY KEY, p int NOT NULL REFERENCES p (id));"
              "CREATE INDEX by_p ON c (p); INSERT INTO p VALUES (1), (2), (3), (4); "
              "INSERT INTO c VALUES (1, 1), (2, 2), (3, 3)")
     for n in (1, 2, 3):
@@ -520,7 +521,8 @@ def test_rows_of_the_application_are_not_taken_for_a_triggers_own(site):
 
 @case("mariadb")
 def test_a_row_that_a_trigger_adopts_through_a_join_stays(site):
-    site.sql("CREATE TABLE p (id int PRIMARY KEY); CREATE TABLE c (id int PRIMARY KEY, p int REFERENCES p (id));"
+    site.sql("CREATE TABLE p (id int PRIMARY KEY);"
+             "CREATE TABLE c (id int PRIMARY KEY, p int NOT NULL REFERENCES p (id));"
              "INSERT INTO p VALUES (1), (2); INSERT INTO c VALUES (1, 1), (9, NULL)")
     site.purge("--table", "p", "--where", "id = 1", "--with-children")
     site.each(site.trigger("adopt", "AFTER INSERT", "p", "INSERT INTO c VALUES (5, NEW.id); "
@@ -531,7 +533,8 @@ def test_a_row_that_a_trigger_adopts_through_a_join_stays(site):
 
 @case("mariadb", long=SERVERS)
 def test_a_triggers_row_that_cannot_be_deleted_stays(site):
-    site.sql("CREATE TABLE p (id int PRIMARY KEY); CREATE TABLE c (id int PRIMARY KEY, p int REFERENCES p (id));"
+    site.sql("CREATE TABLE p (id int PRIMARY KEY);"
+             "CREATE TABLE c (id int PRIMARY KEY, p int NOT NULL REFERENCES p (id));"
              "CREATE INDEX by_p ON c (p); INSERT INTO p VALUES (1), (2); INSERT INTO c VALUES (1, 1)")
     site.purge("--table", "p", "--where", "id = 1", "--with-children")
     site.sql("CREATE TABLE g (c int REFERENCES c (id))")
@@ -654,7 +657,7 @@ def test_triggers_and_generated_columns_see_the_zone_of_the_server(site):
     check(functools.partial(mask, site), "t", "--mask", "ip=null", "--where-timezone", "+09:00", counts=[3, 1, 2])
     site.sql("ALTER TABLE c ADD next int; ALTER TABLE c ADD FOREIGN KEY (next) REFERENCES c (id);"
              "UPDATE c SET next = 3 - id")
-    check(site.purge, "u", "--with-children", counts=[1, 1, 2])
+    check(site.purge, "u", "--with-children", "--accept=deleted-children:c.next", counts=[1, 1, 2])
 
 
 @case("postgres")

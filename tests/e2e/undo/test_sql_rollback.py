@@ -372,7 +372,7 @@ def text_that_is_not_utf8_is_refused_or_shown(db):
     run_drover(db.data, "rollback", "1", "--yes", "--note", b"caf\xe9", text=False)
     for history in "audit", "rollbacks":
         assert "caf" in json.dumps(json.loads(db.drover(history, "--json")))
-    subprocess.run([*db.shell, b'CREATE TABLE kid (id int PRIMARY KEY, p int REFERENCES par, "w\xe9" int);'
+    subprocess.run([*db.shell, b'CREATE TABLE kid (id int PRIMARY KEY, p int NOT NULL REFERENCES par, "w\xe9" int);'
                     b"CREATE INDEX kid_p ON kid (p); INSERT INTO kid VALUES (1, 1, 1)"], check=True)
     db.purge("kid", "id = 1", "--allow-all", code=INPUT)
     db.purge("par", "id = 1", "--with-children", code=INPUT)

@@ -101,7 +101,7 @@ def an_owner_gets_past_a_trigger_that_assigns_ids(db):
 @case("postgres")
 def the_option_also_serves_partitions_deferred_keys_and_restores(db):
     db.fill("teams", "id int PRIMARY KEY", "n", 20)
-    db.sql("CREATE TABLE builds (id int PRIMARY KEY, v int REFERENCES teams DEFERRABLE INITIALLY DEFERRED)"
+    db.sql("CREATE TABLE builds (id int PRIMARY KEY, v int NOT NULL REFERENCES teams DEFERRABLE INITIALLY DEFERRED)"
            " PARTITION BY HASH (id); CREATE SEQUENCE ids START 1000;" +
            "".join(f"CREATE TABLE b{n} PARTITION OF builds FOR VALUES WITH (MODULUS 2, REMAINDER {n});" for n in (0, 1))
            + "INSERT INTO builds SELECT id, id FROM teams;")
@@ -161,7 +161,7 @@ def a_trigger_that_cannot_be_off_is_named_and_dropping_it_works(db):
 @case("postgres", "mariadb")
 def the_rehearsal_finds_a_trigger_that_only_a_late_family_has(db):
     db.fill("teams", "id int PRIMARY KEY", "n", 30)
-    fill_builds(db, "id int PRIMARY KEY, v int, FOREIGN KEY (v) REFERENCES teams (id)")
+    fill_builds(db, "id int PRIMARY KEY, v int NOT NULL, FOREIGN KEY (v) REFERENCES teams (id)")
     db.sql("DELETE FROM builds WHERE id < 15;")
     assert "give_id" in db.purge("teams", "id < 18", "--with-children", "--allow-triggers", code=REFUSED)
 
@@ -242,7 +242,7 @@ def a_trigger_that_only_marks_rows_refuses_the_job(db):
 @case("sqlite", "postgres")
 def a_trigger_that_may_delete_the_parent_leaves_the_undo_in_doubt(db):
     db.fill("albums", "id int PRIMARY KEY", "n", 3)
-    db.fill("photos", "id int PRIMARY KEY, album int REFERENCES albums", "n, 1 + (n - 1) / 10", 30)
+    db.fill("photos", "id int PRIMARY KEY, album int NOT NULL REFERENCES albums", "n, 1 + (n - 1) / 10", 30)
     add_trigger(db, "drop_empty", "AFTER DELETE", "photos", "DELETE FROM albums WHERE id = OLD.album"
                 " AND NOT EXISTS (SELECT 1 FROM photos WHERE album = OLD.album)")
     for is_made_anew in False, True:

@@ -213,11 +213,16 @@ static bool leads_to_rows(const struct family_link *l)
     return l->parent->rows > 0 && !family_link_is_empty(l);
 }
 
+static bool takes_rows(const struct family_link *l)
+{
+    return l->action == FAMILY_DELETE && !l->is_undecided && leads_to_rows(l);
+}
+
 static uint64_t grow_reached(struct family_model *m, struct family_table *t)
 {
     uint64_t before = t->rows;
     for (struct family_link *l = t->links_up; l != nullptr; l = l->next_up) {
-        if (l->action == FAMILY_DELETE && leads_to_rows(l)) {
+        if (takes_rows(l)) {
             t->reached_by = t->rows == 0 ? l : t->reached_by;
             l->rows += extend(m, t, REACHED, t->quoted, is_reached(m, l, t), &t->rows);
         }
@@ -366,10 +371,15 @@ static uint64_t count_children(struct family_model *m, const struct family_link 
                               l->child->quoted, is_reached(m, l, nullptr), stays);
 }
 
+static bool counts_stayers(const struct family_link *l)
+{
+    return (l->action >= FAMILY_SET_NULL || l->is_undecided) && leads_to_rows(l);
+}
+
 static bool loses_references(const struct family_table *t)
 {
     const struct family_link *l = t->links_up;
-    while (l != nullptr && (l->action < FAMILY_SET_NULL || !leads_to_rows(l))) {
+    while (l != nullptr && !counts_stayers(l)) {
         l = l->next_up;
     }
     return l != nullptr;
@@ -384,7 +394,7 @@ static const char *count_leaf(struct family_model *m, struct family_table *t)
     size_t copy = COPY_LINK;
     t->rows = t->chosen - t->kept;
     for (struct family_link *l = t->links_up; l != nullptr; l = l->next_up) {
-        if (l->action == FAMILY_DELETE && leads_to_rows(l)) {
+        if (takes_rows(l)) {
             l->rows = count_children(m, l, stays);
             t->rows += l->rows;
             const char *parents = second_name(m, l->parent, REACHED, copy++);
@@ -435,7 +445,7 @@ void family_census_count(struct family_model *m)
                 ? "1 = 1"
                 : is_not_in(m->db, &t->key, &t->key, second_name(m, t, REACHED, COPY_TARGET), "");
         for (struct family_link *l = t->links_up; l != nullptr; l = l->next_up) {
-            if (l->action >= FAMILY_SET_NULL && leads_to_rows(l)) {
+            if (counts_stayers(l)) {
                 l->rows = count_children(m, l, stays);
             }
         }

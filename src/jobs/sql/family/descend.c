@@ -72,9 +72,7 @@ const char *family_children_of(struct family_run *r, const struct family_link *l
     }
     dr_str_clear(buffer);
     if (l->from.has_period) {
-        const char *source = dr_sql_format(&r->db.x, "%s WHERE %s", l->parent->quoted,
-                                           family_by_key(&r->db, parents));
-        dr_str_add(buffer, family_is_in(&r->db, &l->from, &l->to, source));
+        dr_str_add(buffer, family_refers_to(&r->db, l, parents));
     } else {
         family_add_in(&r->db, &l->from, parents, &l->to, buffer);
     }
@@ -87,35 +85,120 @@ static bool is_in_cycle(const struct family_link *l)
     return l->action == FAMILY_DELETE && l->child->component == l->parent->component;
 }
 
+static bool has_child(struct family_run *r, const struct family_link *l, const char *condition)
+{
+    return dr_sql_count(&r->db.x, "SELECT 1 FROM %s WHERE %s LIMIT 1", l->child->quoted,
+                        condition) > 0;
+}
+
+static void hold_for_child(struct family_run *r, const struct family_link *l, const char *condition)
+{
+    if (is_going(r) && has_child(r, l, condition)) {
+        stop(r, FAMILY_HELD);
+    }
+}
+
+/* Narrows the condition for a link's children to those that the job may delete. */
+static const char *deletable(struct family_run *r, const struct family_link *l,
+                             const char *condition)
+{
+    return l->is_undecided ? dr_sql_format(&r->db.x, "%s AND %s", condition,
+                                           family_optional_going(r, l, condition).condition)
+                           : condition;
+}
+
+/* Looks ahead, so that no part of a family is committed that an undecided link will keep. */
+static void hold_for_stayers(struct family_run *r, const struct family_link *l,
+                             const char *condition)
+{
+    if (!has_child(r, l, condition)) {
+        return;
+    }
+    const struct family_going going = family_optional_going(r, l, condition);
+    if (!going.is_cut) {
+        hold_for_child(
+            r, l, dr_sql_format(&r->db.x, "%s AND %s IS NOT TRUE", condition, going.condition));
+    }
+}
+
 void family_follow(struct family_run *r, const struct family_link *l, const char *condition)
 {
     if (!is_going(r)) {
         return;
     }
-    if (l->action == FAMILY_DELETE) {
+    if (l->is_undecided) {
+        if (has_child(r, l, condition)) {
+            family_purge_where(r, l->child, deletable(r, l, condition));
+            hold_for_child(r, l, condition);
+        }
+    } else if (l->action == FAMILY_DELETE) {
         family_purge_where(r, l->child, condition);
     } else if (l->action != FAMILY_KEEP) {
         if (!family_reset(r, l, condition, room_of(r))) {
             stop(r, FAMILY_FULL);
         }
-    } else if (dr_sql_count(&r->db.x, "SELECT 1 FROM %s WHERE %s LIMIT 1", l->child->quoted,
-                            condition) > 0) {
-        stop(r, FAMILY_HELD);
+    } else {
+        hold_for_child(r, l, condition);
     }
 }
 
 static void clear_link(struct family_run *r, const struct family_link *l, const char *condition)
 {
-    if (l->action == FAMILY_DELETE && l->child->links == nullptr && l->is_probed &&
-        l->children <= room_of(r)) {
+    if (l->action == FAMILY_DELETE && !l->is_undecided && l->child->links == nullptr &&
+        l->is_probed && l->children <= room_of(r)) {
         family_delete_where(r, l->child, condition);
     } else {
         family_follow(r, l, condition);
     }
 }
 
-/* Kept tables come first, since a kept row cancels the whole family. Changes come last, when fewer
- * rows are left to change. */
+/* Kept tables come first, since a kept row cancels the whole family. Undecided links and changes
+ * come last, when fewer rows are left. */
+enum phase { PHASE_KEEP, PHASE_DELETE, PHASE_UNDECIDED, PHASE_SET_NULL, PHASE_SET_DEFAULT };
+
+static enum phase phase_of(const struct family_link *l)
+{
+    static const enum phase phases[] = {[FAMILY_KEEP] = PHASE_KEEP,
+                                        [FAMILY_DELETE] = PHASE_DELETE,
+                                        [FAMILY_SET_NULL] = PHASE_SET_NULL,
+                                        [FAMILY_SET_DEFAULT] = PHASE_SET_DEFAULT};
+    return l->is_undecided ? PHASE_UNDECIDED : phases[l->action];
+}
+
+/* The children of a link within a cycle must be among the `groups`, which go together. */
+static void hold_for_outsiders(struct family_run *r, const struct family_link *l,
+                               const struct family_rows *groups, const char *condition)
+{
+    while (groups != nullptr && groups->table != l->child) {
+        groups = groups->next;
+    }
+    if (groups != nullptr) {
+        condition =
+            dr_sql_format(&r->db.x, "%s AND NOT (%s)", condition, family_by_key(&r->db, groups));
+    }
+    hold_for_child(r, l, condition);
+}
+
+static void apply_phase(struct family_run *r, enum phase phase, const struct family_rows *groups,
+                        const struct family_rows *parents, struct dr_str *buffer)
+{
+    const bool may_commit_part = r->is_alone && !r->state.is_begun;
+    for (const struct family_link *l = parents->table->links; l != nullptr && is_going(r);
+         l = l->next) {
+        const bool looks_ahead = phase == PHASE_KEEP && l->is_undecided;
+        if (family_link_is_empty(l)) {
+            continue;
+        }
+        if (looks_ahead && is_in_cycle(l)) {
+            hold_for_outsiders(r, l, groups, family_children_of(r, l, parents, buffer));
+        } else if (looks_ahead && may_commit_part) {
+            hold_for_stayers(r, l, family_children_of(r, l, parents, buffer));
+        } else if (phase_of(l) == phase && !is_in_cycle(l)) {
+            clear_link(r, l, family_children_of(r, l, parents, buffer));
+        }
+    }
+}
+
 static void apply_link_actions(struct family_run *r, const struct family_rows *groups)
 {
     DR_AUTO(str) struct dr_str buffer = {};
@@ -124,14 +207,9 @@ static void apply_link_actions(struct family_run *r, const struct family_rows *g
             family_probe(&r->db, g);
         }
     }
-    for (unsigned action = FAMILY_KEEP; action <= FAMILY_SET_DEFAULT; action++) {
+    for (enum phase phase = PHASE_KEEP; phase <= PHASE_SET_DEFAULT; phase++) {
         for (const struct family_rows *g = groups; g != nullptr; g = g->next) {
-            for (const struct family_link *l = g->table->links; l != nullptr && is_going(r);
-                 l = l->next) {
-                if (l->action == action && !is_in_cycle(l) && !family_link_is_empty(l)) {
-                    clear_link(r, l, family_children_of(r, l, g, &buffer));
-                }
-            }
+            apply_phase(r, phase, groups, g, &buffer);
         }
     }
 }
@@ -190,9 +268,8 @@ static uint64_t find_closure(struct family_run *r, struct family_rows start, uin
         for (const struct family_link *l = level->table->links;
              l != nullptr && c->seen.count <= limit; l = l->next) {
             if (is_in_cycle(l)) {
-                add_level(
-                    &r->db, c,
-                    lock_rows(r, l->child, family_children_of(r, l, level, &buffer), limit + 1));
+                const char *children = family_children_of(r, l, level, &buffer);
+                add_level(&r->db, c, lock_rows(r, l->child, deletable(r, l, children), limit + 1));
             }
         }
     }

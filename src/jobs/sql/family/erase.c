@@ -129,6 +129,7 @@ static enum dr_code erase_families(void *run, struct dr_err *err)
     r->has_begun = true;
     r->stop = FAMILY_GOING;
     r->is_alone = keys->count == 1;
+    r->locked_roots = (struct family_rows){};
     /* Its DELETE has no LIMIT. A time limit stands in for one, and a batch that overflows is rolled
      * back. */
     r->skips_precount = r->db.x.is_pg && !r->is_alone && !r->has_met_obstacle;
@@ -142,7 +143,7 @@ static enum dr_code erase_families(void *run, struct dr_err *err)
     }
     struct family_rows locked = {};
     if (!r->state.is_sweeping) {
-        locked = lock_roots(r, keys);
+        r->locked_roots = locked = lock_roots(r, keys);
     }
     family_set(&r->db, waits_for_locks(r) ? nullptr : r->db.x.syntax->brief_wait);
     family_indexes_prefer(r->model);

@@ -334,6 +334,42 @@ void family_keys_advance(struct family_run *r, size_t count)
     }
 }
 
+/* Appends those of the rows that match the table's present seed, or else `other`. */
+static void add_selected(struct family_db *db, const struct family_rows *rows, const char *other,
+                         struct family_rows *selected)
+{
+    struct family_table *t = rows->table;
+    const char *condition =
+        dr_sql_format(&db->x, "%s AND (%s OR (%s) IS TRUE)", family_by_key(db, rows), other,
+                      family_erasable(db, t, t->seed));
+    const struct family_rows found = family_handles(db, t, condition, "");
+    for (size_t i = 0; i < found.count; i++) {
+        family_rows_add(db, selected, found.at[i]);
+    }
+}
+
+struct family_rows family_keys_selected(struct family_run *r, const struct family_rows *rows)
+{
+    struct family_model *m = r->model;
+    struct family_db *db = &r->db;
+    struct family_table *t = rows->table;
+    const char *is_root =
+        r->locked_roots.table == t ? family_by_key(db, &r->locked_roots) : "1 = 0";
+    const uint64_t current = m->slices.loaded;
+    struct family_rows selected = {.table = t};
+    dr_sql_enter_zone(&db->x, m->zone);
+    add_selected(db, rows, is_root, &selected);
+    for (uint64_t n = 1; n < m->slices.count && selected.count < rows->count; n++) {
+        enter_slice(m, t, (current + n) % m->slices.count);
+        add_selected(db, rows, "1 = 0", &selected);
+    }
+    if (m->slices.loaded != current) {
+        enter_slice(m, t, current);
+    }
+    dr_sql_leave_zone(&db->x, m->zone);
+    return selected;
+}
+
 uint64_t family_keys_matching(struct family_run *r, const struct family_rows *keys)
 {
     const struct family_table *t = keys->table;

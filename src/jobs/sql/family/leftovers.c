@@ -7,7 +7,7 @@
 #include <strings.h>
 #include <text/jobs/sql/family/postgres_columns.sql.h>
 
-#include "data/warning.h"
+#include "data/decision.h"
 #include "engine/privacy/subject/guess.h"
 #include "sql/text/sqltext.h"
 
@@ -32,13 +32,14 @@ static bool is_generic(const char *name)
 void family_guard_tenant(struct family_model *m, const json_t *tenant)
 {
     const char *column = dr_json_get_text(tenant, "column");
-    size_t tables = 0, keys = 0;
+    size_t tables = 0, keys = 0, with_rows = 0;
     int64_t number = 0;
     for (size_t i = 0; column != nullptr && is_generic(column) && i < m->order_count; i++) {
         const struct family_table *t = m->order[i];
         const struct family_column *c = family_column_find(t, column);
         if (t->seed != nullptr && c != nullptr && !family_is_reference(t, c)) {
             tables++;
+            with_rows += t->chosen > 0;
             keys += t->key.count == 1 && t->key.at[0] == c;
         }
     }
@@ -53,8 +54,8 @@ void family_guard_tenant(struct family_model *m, const json_t *tenant)
     /* Numbers repeat from table to table, and UUIDs do not. */
     if (keys > 1 && dr_parse_i64(dr_json_get_text(tenant, "value"), &number)) {
         dr_sql_fail(&m->db->x, DR_REFUSED, "%s", text);
-    } else {
-        dr_warn(m->warnings, DR_WARN_SELECTS_MORE, "%s", text);
+    } else if (with_rows > 1) {
+        dr_require_decision(m->warnings, DR_LOSS_SELECTS_MORE, "tenant-column", column, "%s", text);
     }
 }
 

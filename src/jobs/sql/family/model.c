@@ -256,9 +256,10 @@ static void add_foreign_key(struct family_model *m, const json_t *job, struct fa
         family_columns_add(db, &l.to, family_column_need(db, parent, k->parent_column[i]));
         family_columns_add(db, &l.from, from);
         family_columns_add(db, &l.reset, k->is_reset[i] ? from : nullptr);
-        l.is_optional |=
-            from != nullptr && from->described->is_nullable && k->on_delete != DR_SQL_CASCADE;
+        l.is_optional |= from != nullptr && from->described->is_nullable &&
+                         !family_columns_have(&l.child->key, from); /* SQLite allows NULL there */
     }
+    l.is_optional = (l.is_optional || l.child == parent) && k->on_delete != DR_SQL_CASCADE;
     l.from.has_period = k->has_period;
     l.action = action_of(m, job, k, &l);
     add_link(db, l);

@@ -52,7 +52,8 @@ struct family_link {
     const char *index;         /* plan: finds the children, or NULL */
     bool is_declared;
     bool is_gone;      /* in a preview: an earlier step of the parent takes these children away */
-    bool is_optional;  /* a nullable foreign key that does not cascade, and no relation names it */
+    bool is_optional;  /* a nullable or self-referring key without CASCADE, and not a relation */
+    bool is_undecided; /* so it takes only rows that go anyway; see optional.c */
     bool is_inherited; /* from a link to a table that the child inherits from */
     bool is_boundary;  /* keeps the rows of other tenants */
     bool is_guard;     /* keeps the rows that a rollback could not put back */
@@ -265,16 +266,25 @@ void family_unlink_check(struct family_model *m);
 bool family_is_reference(const struct family_table *t, const struct family_column *c);
 /* The TABLE.COLUMN with which "set_null" would unlink the children, or NULL if it cannot. */
 const char *family_unlink_name(struct family_db *db, const struct family_link *l);
-/* Warns of children that a trigger may unlink. If that is certain and `job` is not NULL, adds
- * them to its "set_null" instead, and returns true: the model is then outdated. */
+/* Adds the children that a trigger is certain to unlink to the job's "set_null". Returns whether
+ * there are any: the model is then outdated. */
 bool family_unlink_like_triggers(struct family_model *m, json_t *job);
+
+/* ---- optional.c ---- */
+
+/* Sets `is_undecided` in the links, and returns whether any is. */
+bool family_optional_mark(struct family_model *m, const json_t *job);
+/* family_census_count, which also requires a decision for each such link that would take further
+ * rows. Returns as family_optional_mark, but leaves no link marked. */
+bool family_optional_count(struct family_model *m, const json_t *job);
 
 /* ---- leftovers.c ---- */
 
 /* After the census: warns of tables that seem to keep rows of the same customer. Adds them to the
  * model, so describe that first. */
 void family_leftovers_find(struct family_model *m, const json_t *job, bool is_hint);
-/* Refuses or warns of a tenant column such as "id", which means something else in each table. */
+/* Refuses a tenant column such as "id", which means something else in each table. After the
+ * census it also requires a decision where that is only likely. */
 void family_guard_tenant(struct family_model *m, const json_t *tenant);
 
 /* ---- convert.c ---- */
@@ -346,7 +356,8 @@ const char *family_erasable(struct family_db *db, const struct family_table *t,
 /* Puts the handles of the chosen rows that may go into temporary tables. Once per connection. */
 void family_census_choose(struct family_model *m);
 const char *family_census_chosen(struct family_model *m, const struct family_table *t);
-/* After that, counts the rows of every table and link. */
+/* After that, counts the rows of every table and link. An undecided link is not followed, and gets
+ * the number of its children that would stay. */
 void family_census_count(struct family_model *m);
 /* Adds to the chosen rows, or begins them. `rows` is the text after FROM. Returns their number. */
 uint64_t family_census_add(struct family_model *m, struct family_table *t, const char *rows,
@@ -387,6 +398,9 @@ void family_add_literal(const struct family_column *c, const struct dr_value *v,
 void family_add_in(const struct family_db *db, const struct family_columns *target,
                    const struct family_rows *rows, const struct family_columns *source,
                    struct dr_str *out);
+/* The condition that a row of the link's child refers to one of `parents`, without its `when`. */
+const char *family_refers_to(struct family_db *db, const struct family_link *l,
+                             const struct family_rows *parents);
 /* The condition that finds `rows` by their key. */
 const char *family_by_key(struct family_db *db, const struct family_rows *rows);
 /* Assignments, each after a comma, that keep an UPDATE from changing automatic timestamps. */

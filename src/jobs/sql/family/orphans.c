@@ -84,16 +84,24 @@ uint64_t family_orphans_count(struct family_run *r, const struct family_rows *pa
     return count;
 }
 
-void family_orphans_erase(struct family_run *r, const struct family_rows *parents)
+static void erase_by_links(struct family_run *r, const struct family_rows *parents,
+                           bool are_undecided)
 {
     for (const struct family_link *l = parents->table->links; l != nullptr; l = l->next) {
-        const char *condition = orphans_of(r, l, parents);
+        const char *condition =
+            l->is_undecided == are_undecided ? orphans_of(r, l, parents) : nullptr;
         if (condition != nullptr) {
             family_follow(r, l,
                           l->action == FAMILY_DELETE ? family_erasable(&r->db, l->child, condition)
                                                      : condition);
         }
     }
+}
+
+void family_orphans_erase(struct family_run *r, const struct family_rows *parents)
+{
+    erase_by_links(r, parents, false);
+    erase_by_links(r, parents, true);
 }
 
 /* Handles hold text as the driver gives it, and the archive as the server stores it. */

@@ -4,7 +4,8 @@
 
 #include <string.h>
 
-#include "data/warning.h"
+#include "base/json_build.h"
+#include "data/decision.h"
 #include "engine/plan/builder.h"
 #include "engine/plan/columns.h"
 #include "engine/plan/nightly.h"
@@ -14,7 +15,6 @@
 
 constexpr int INDENT_MAX = 16;
 constexpr int TABLES_NAMED_MAX = 30;
-constexpr int KEYS_NAMED_MAX = 5;
 
 static bool has_action(const json_t *line, const char *action)
 {
@@ -115,7 +115,7 @@ static bool is_keeping_intended(const struct dr_plan *p)
 }
 
 /* The drafts of 0.4.0 said that "skip_referenced" alone keeps all children, as its option does. */
-static void warn_of_implied_children(struct dr_plan *p)
+static void ask_about_implied_children(struct dr_plan *p)
 {
     const json_t *job = p->request->json;
     const uint64_t own =
@@ -123,20 +123,16 @@ static void warn_of_implied_children(struct dr_plan *p)
     if (p->request->is_policy && dr_json_get_flag(job, "skip_referenced") &&
         json_object_get(job, "with_children") == nullptr &&
         dr_json_get_count(p->extra, "rows") > own) {
-        dr_warn(p->warnings, DR_WARN_UNCHOSEN_ROWS,
-                "children that cascade are deleted too; write ‹with_children›: false to keep "
-                "them, or true to confirm that");
+        dr_require_decision(p->warnings, DR_LOSS_UNCHOSEN_ROWS, "cascading-children",
+                            dr_json_get_text(job, "table"),
+                            "children that cascade would be deleted too; write ‹with_children›: "
+                            "false to keep them, or true to delete them");
     }
 }
 
 static void add_warnings(struct dr_plan *p)
 {
-    warn_of_implied_children(p);
-    if (dr_json_get_flag(p->extra, "may_miss_links")) {
-        dr_warn(p->warnings, DR_WARN_HIDDEN_CHILDREN,
-                "children in tables that this user may not see are not found; with the PROCESS "
-                "privilege, drover checks for such tables and runs faster");
-    }
+    ask_about_implied_children(p);
     if (dr_json_get_count(p->facts, "kept") > p->held) {
         dr_warn(p->warnings,
                 is_keeping_intended(p) ? DR_WARN_KEPT_AS_ASKED : DR_WARN_REFERENCED_ROWS,
@@ -145,28 +141,10 @@ static void add_warnings(struct dr_plan *p)
                 dr_plan_count_text(p, dr_json_get_count(p->facts, "chosen")));
     }
     if (dr_json_get_count(p->extra, "unchosen") > 0) {
-        dr_warn(p->warnings, DR_WARN_UNCHOSEN_ROWS,
+        dr_warn(p->warnings, DR_WARN_REMARK,
                 "%s rows of %s that were not selected go too, because they depend on selected rows",
                 dr_plan_count_text(p, dr_json_get_count(p->extra, "unchosen")), p->target);
     }
-}
-
-/* Applications often set such a key to NULL themselves. In an erasure, the map has decided. */
-static void warn_of_optional_keys(struct dr_plan *p)
-{
-    const json_t *keys = json_object_get(p->extra, "optional");
-    const size_t count = json_array_size(keys);
-    struct dr_str names = {};
-    if (count == 0 || p->request->is_preview || p->request->is_rehearsed) {
-        return;
-    }
-    for (size_t i = 0; i < count && i < KEYS_NAMED_MAX; i++) {
-        dr_str_addf(&names, "%s%s", i > 0 ? " " : "", json_string_value(json_array_get(keys, i)));
-    }
-    dr_warn(p->warnings, DR_WARN_NULLABLE_KEY,
-            "children with a nullable key are deleted too; to keep them, add %s%s. For a person, "
-            "use drover subject erase",
-            dr_plan_take_text(p, &names), count > KEYS_NAMED_MAX ? ", and more" : "");
 }
 
 static void add_undo_check(struct dr_plan *p)
@@ -190,15 +168,21 @@ static void add_undo_check(struct dr_plan *p)
     }
 }
 
-/* The part of an erasure runs at once, so its plan knows which tables it will change. */
+/* The part of an erasure runs at once, so its plan knows which tables it will change. A step
+ * without "undecided" follows all links, as those of 0.6.0 do. */
 static const char *command(struct dr_plan *p, const char *what)
 {
-    json_t *changing = p->request->is_rehearsed && strcmp(what, "erase") == 0
-                           ? json_object_get(p->extra, "changing")
-                           : nullptr;
-    return dr_plan_json_text(p, json_pack("{s:s, s:s, s:{s:s}, s:O*}", "family", what, "shape",
-                                          dr_json_get_text(p->extra, "shape"), "range",
-                                          "collection", p->target, "changing", changing));
+    const bool is_erase = strcmp(what, "erase") == 0;
+    json_t *step = json_pack("{s:s, s:s, s:{s:s}}", "family", what, "shape",
+                             dr_json_get_text(p->extra, "shape"), "range", "collection", p->target);
+    json_t *changing = json_object_get(p->extra, "changing");
+    if (is_erase && p->request->is_rehearsed && changing != nullptr) {
+        dr_json_put(&step, "changing", json_incref(changing));
+    }
+    if (is_erase && dr_json_get_flag(p->extra, "undecided")) {
+        dr_json_put(&step, "undecided", json_true());
+    }
+    return dr_plan_json_text(p, step);
 }
 
 /* The runner finds the files of earlier steps by these positions. Other steps may follow those
@@ -248,7 +232,6 @@ enum dr_code dr_sql_family_plan(struct dr_plan *p, struct dr_err *err)
     dr_plan_hash_keys(p);
     add_selection(p);
     add_tables(p, tree);
-    warn_of_optional_keys(p);
     add_warnings(p);
     add_undo_check(p);
     add_tree(p, tree);

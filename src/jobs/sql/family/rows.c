@@ -189,6 +189,19 @@ const char *family_by_key(struct family_db *db, const struct family_rows *rows)
     return dr_sql_keep(&db->x, &text);
 }
 
+const char *family_refers_to(struct family_db *db, const struct family_link *l,
+                             const struct family_rows *parents)
+{
+    struct dr_str text = {};
+    if (l->from.has_period) {
+        const char *source =
+            dr_sql_format(&db->x, "%s WHERE %s", l->parent->quoted, family_by_key(db, parents));
+        return family_is_in(db, &l->from, &l->to, source);
+    }
+    family_add_in(db, &l->from, parents, &l->to, &text);
+    return dr_sql_keep(&db->x, &text);
+}
+
 void family_add_unstamped(const struct family_table *t, struct dr_str *out)
 {
     for (uint32_t i = 0; i < t->described->column_count; i++) {

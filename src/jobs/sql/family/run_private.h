@@ -112,6 +112,7 @@ struct family_run {
     struct dr_str encoded;
     /* erase */
     const struct family_rows *roots; /* of the batch */
+    struct family_rows locked_roots; /* those that it erases */
     struct dr_step_report *report;
     enum family_stop stop;
     bool has_begun;        /* its transaction */
@@ -202,8 +203,20 @@ bool family_keys_at_end(struct family_run *r);
 struct family_rows family_keys_next(struct family_run *r, uint64_t count_max);
 void family_keys_advance(struct family_run *r, size_t count);
 void family_keys_totals(struct family_run *r, uint64_t *chosen_out, uint64_t *kept_out);
+/* Those of the rows that the job selects now, in any slice. The batch's locked roots count too. */
+struct family_rows family_keys_selected(struct family_run *r, const struct family_rows *rows);
 /* Counts those of the keys that the job still selects. */
 uint64_t family_keys_matching(struct family_run *r, const struct family_rows *keys);
+
+/* ---- optional.c ---- */
+
+struct family_going {
+    const char *condition;
+    bool is_cut; /* it may miss some, but then it finds more than a batch can delete */
+};
+/* Which of the link's children that meet `condition` go anyway. */
+struct family_going family_optional_going(struct family_run *r, const struct family_link *l,
+                                          const char *condition);
 
 /* ---- orphans.c ---- */
 

@@ -88,6 +88,9 @@ static void read_model(struct family_run *r)
         return;
     }
     family_model_guard(r->model, r->job, nullptr);
+    if (r->step == FAMILY_ERASE && dr_json_get_flag(r->command, "undecided")) {
+        (void)family_optional_mark(r->model, r->job);
+    }
     if (planned == nullptr || strcmp(planned, family_model_shape(r->model)) != 0) {
         dr_sql_fail(
             &r->db.x, DR_CONFLICT,

@@ -20,9 +20,8 @@ struct tree {
     struct family_model *model;
     struct family_db *db;
     json_t *lines;
-    json_t *tables;   /* [schema, name, rows that go] */
-    json_t *names;    /* of the tables that may be changed, in each form that can be protected */
-    json_t *optional; /* for each optional link by which rows go, the option that keeps them */
+    json_t *tables; /* [schema, name, rows that go] */
+    json_t *names;  /* of the tables that may be changed, in each form that can be protected */
 };
 
 /* MariaDB's clients quote names with backticks, unlike drover's own session. */
@@ -114,12 +113,6 @@ static void add_children(struct tree *tree, const struct family_table *t, int de
                                (json_int_t)l->rows, "index", l->index, "advice",
                                l->index == nullptr ? advice_of(db, l) : nullptr, "scan_per_row",
                                scan_per_row_of(tree->model, l)));
-        if (l->action == FAMILY_DELETE && l->is_optional && l->rows > 0) {
-            const char *column = family_unlink_name(db, l);
-            dr_json_push(&tree->optional, column != nullptr
-                                              ? json_sprintf("--set-null %s", column)
-                                              : json_sprintf("--keep %s", l->child->shown));
-        }
         if (l->action != FAMILY_KEEP) {
             add_names(tree, l->child);
         }
@@ -174,8 +167,7 @@ static json_t *describe(struct family_model *m, const json_t *job, json_t *undo_
                         .db = m->db,
                         .lines = json_array(),
                         .tables = json_array(),
-                        .names = json_array(),
-                        .optional = json_array()};
+                        .names = json_array()};
     json_int_t chosen = 0;
     json_int_t kept = 0;
     json_int_t rows = 0;
@@ -197,14 +189,13 @@ static json_t *describe(struct family_model *m, const json_t *job, json_t *undo_
         add_names(&tree, t);
         add_children(&tree, t, 1);
     }
-    return json_pack(
-        "{s:I, s:{s:I, s:I, s:o, s:I}, s:o, s:o, s:I, s:I, s:o, s:s, s:b, s:O*, s:o, s:o}", "held",
-        (json_int_t)family_legal_total(m), "layout", "chosen", chosen, "kept", kept, "tree",
-        tree.lines, "rehearsed_rows", (json_int_t)dr_json_get_count(undo_check, "rehearsed"),
-        "promise", undo_check, "tables", tree.tables, "rows", rows, "unchosen", unchosen, "names",
-        tree.names, "shape", family_model_shape(m), "may_miss_links", m->may_miss_links,
-        DR_STORED_MOMENT_KEY, json_object_get(job, DR_STORED_MOMENT_KEY), "changing",
-        changing_json(m), "optional", tree.optional);
+    return json_pack("{s:I, s:{s:I, s:I, s:o, s:I}, s:o, s:o, s:I, s:I, s:o, s:s, s:O*, s:o}",
+                     "held", (json_int_t)family_legal_total(m), "layout", "chosen", chosen, "kept",
+                     kept, "tree", tree.lines, "rehearsed_rows",
+                     (json_int_t)dr_json_get_count(undo_check, "rehearsed"), "promise", undo_check,
+                     "tables", tree.tables, "rows", rows, "unchosen", unchosen, "names", tree.names,
+                     "shape", family_model_shape(m), DR_STORED_MOMENT_KEY,
+                     json_object_get(job, DR_STORED_MOMENT_KEY), "changing", changing_json(m));
 }
 
 /* The store's survey of the one table fixes the expression at the database's clock and zone. */
@@ -307,13 +298,9 @@ static struct family_model *create_model(struct family_db *db, const struct dr_r
                             json_object_get(job, "relations") != nullptr &&
                             json_object_get(job, "with_children") == nullptr;
     struct family_model *m = family_model_create(db, job);
-    if (m != nullptr && !is_erasure(r) &&
-        family_unlink_like_triggers(m, is_settled ? nullptr : job)) {
+    if (m != nullptr && !is_erasure(r) && !is_settled && family_unlink_like_triggers(m, job)) {
         family_model_destroy(m);
         m = family_model_create(db, job);
-        if (m != nullptr) {
-            (void)family_unlink_like_triggers(m, nullptr);
-        }
     }
     if (m != nullptr) {
         family_unlink_check(m);
@@ -423,6 +410,17 @@ static void add_warnings(struct family_model *m, const struct dr_request *r, con
     }
 }
 
+/* Returns whether the job has links that it has not decided about. */
+static bool count_rows(struct family_model *m, const struct dr_request *r, const json_t *job)
+{
+    if (r->is_erasing) { /* its map has decided */
+        family_census_count(m);
+        return false;
+    }
+    family_guard_tenant(m, json_object_get(job, "tenant"));
+    return family_optional_count(m, job);
+}
+
 static enum dr_code survey_family(const struct dr_request *request, struct dr_store *store,
                                   json_t *job, struct dr_survey *s, struct dr_err *err)
 {
@@ -450,10 +448,11 @@ static enum dr_code survey_family(const struct dr_request *request, struct dr_st
         }
         family_indexes_find(r.model);
         family_census_choose(r.model);
-        family_census_count(r.model);
+        const bool has_undecided = count_rows(r.model, request, job);
         family_heirs_measure(r.model, job, s->collection);
         guard_deletion(r.model, request);
         json_t *extra = describe(r.model, job, family_undo_check(&r));
+        dr_json_put(&extra, "undecided", json_boolean(has_undecided));
         add_warnings(r.model, request, job);
         warn_of_spellings(r.model, json_object_get(job, "tenant"), request->warnings);
         dr_warnings_add_all(request->warnings, r.model->warnings);

@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "base/json_build.h"
-#include "data/warning.h"
 #include "sql/rows/effects.h"
 
 struct family_column *family_model_column(struct family_model *m, const char *key, const char *name,
@@ -107,7 +106,7 @@ const char *family_unlink_name(struct family_db *db, const struct family_link *l
     return nullptr;
 }
 
-/* Adds the columns that a trigger sets to NULL to `names`, unless that is NULL. */
+/* Adds the columns that a trigger sets to NULL to `names`. */
 static void follow_trigger(struct family_model *m, struct dr_sql_loader *loader,
                            const struct family_link *l, json_t **names)
 {
@@ -117,14 +116,8 @@ static void follow_trigger(struct family_model *m, struct dr_sql_loader *loader,
         const char *name = dr_sql_format(&db->x, "%s.%s", l->child->shown, l->from.at[i]->name);
         db->x.rc = dr_sql_loader_unlinks(loader, l->parent->described, l->child->name,
                                          l->from.at[i]->name, &found, &db->err);
-        if (found == DR_UNLINKS_BY_NULL && names != nullptr && can_unlink(l, i)) {
+        if (found == DR_UNLINKS_BY_NULL && can_unlink(l, i)) {
             dr_json_push(names, json_string(name));
-        } else if (found != DR_UNLINKS_NEVER) {
-            dr_warn(m->warnings, DR_WARN_UNCHOSEN_ROWS,
-                    "rows of %s are deleted, but a trigger of %s may only unlink "
-                    "them; %s %s keeps them",
-                    l->child->shown, l->parent->shown, can_unlink(l, i) ? "--set-null" : "--keep",
-                    can_unlink(l, i) ? name : l->child->shown);
         }
     }
 }
@@ -137,7 +130,7 @@ bool family_unlink_like_triggers(struct family_model *m, json_t *job)
         for (const struct family_link *l = m->order[i]->links; l != nullptr; l = l->next) {
             if (l->action == FAMILY_DELETE && l->is_optional &&
                 dr_sql_table_fires_users(l->parent->described, DR_SQL_ON_DELETE)) {
-                follow_trigger(m, loader, l, job != nullptr ? &names : nullptr);
+                follow_trigger(m, loader, l, &names);
             }
         }
     }

@@ -193,8 +193,8 @@ static void certify(struct family_run *r, struct dr_step_report *report)
         dr_sql_fail(
             &r->db.x, DR_CONFLICT,
             "the purge could not be verified: %" PRIu64 " selected rows and %" PRIu64
-            " orphans remain, because kept rows depend on them now, row security keeps them, "
-            "or the server has lost commits; stop this operation and run the job again",
+            " orphans remain, because rows that must stay refer to them now, row security keeps "
+            "them, or the server has lost commits; stop this operation and run the job again",
             remaining, (uint64_t)r->state.orphans);
     }
 }

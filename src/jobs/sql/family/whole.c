@@ -132,10 +132,9 @@ static json_t *survey_linked(struct family_run *r, const json_t *wanted, struct 
     if (dr_causes_first(causes) != nullptr) {
         return json_pack("{s:O}", DR_LINKED_TABLES, json_object_get(r->job, DR_LINKED_TABLES));
     }
-    return json_pack("{s:O, s:s, s:I, s:o, s:b}", DR_LINKED_TABLES,
+    return json_pack("{s:O, s:s, s:I, s:o}", DR_LINKED_TABLES,
                      json_object_get(r->job, DR_LINKED_TABLES), "shape", family_model_shape(m),
-                     "rows", (json_int_t)rows, "promise", family_undo_check(r), "may_miss_links",
-                     m->may_miss_links);
+                     "rows", (json_int_t)rows, "promise", family_undo_check(r));
 }
 
 enum dr_code dr_sql_family_survey_linked(const struct dr_request *r, struct dr_store *store,
