@@ -46,9 +46,6 @@ static void list_own(struct listing *l, const struct dr_sql_table *t)
          "with binlog_format=STATEMENT the server rejects deletions at READ COMMITTED; set it to "
          "MIXED or ROW, or grant this user BINLOG ADMIN (MySQL: SESSION_VARIABLES_ADMIN) so that "
          "drover can choose ROW for its own sessions"},
-        {t->has_hidden_cascade, DR_OBSTACLE_DELETE,
-         "deleting its rows would change a table that this login cannot see, and that change would "
-         "not be archived; grant PROCESS, so that drover can name the table"},
         {t->has_zoned_index, DR_OBSTACLE_UNFIT, DR_SQL_ZONED_INDEX},
         {!t->is_transactional, DR_OBSTACLE_FAMILY, "its engine has no transactions"},
         {t->hypertable.has_compressed_chunks, DR_OBSTACLE_FAMILY,
@@ -97,6 +94,25 @@ static void list_triggers(struct listing *l, const struct dr_sql_table *t)
     }
 }
 
+static void list_hidden(struct listing *l, const struct dr_sql_table *t)
+{
+    if (t->has_hidden_cascade) {
+        add_reason(l, DR_OBSTACLE_DELETE,
+                   dr_arena_printf(l->arena,
+                                   "deleting its rows may cascade into a table that this login "
+                                   "cannot see, and that change would not be archived; run GRANT "
+                                   "PROCESS ON *.* TO %s, so that drover can see all foreign keys",
+                                   t->login));
+    }
+    if (t->has_hidden_triggers) {
+        add(l, (struct dr_sql_obstacle){
+                   .kind = DR_OBSTACLE_HIDDEN_TRIGGERS,
+                   .text = dr_arena_printf(l->arena, "GRANT TRIGGER ON `%s`.`%s` TO %s", t->schema,
+                                           t->listed_name, t->login),
+                   .events = DR_SQL_ON_INSERT | DR_SQL_ON_DELETE | DR_SQL_ON_UPDATE});
+    }
+}
+
 static void list_children(struct listing *l, const struct dr_sql_table *t, bool are_readable)
 {
     for (uint32_t i = 0; i < t->child_count; i++) {
@@ -131,11 +147,7 @@ void dr_sql_obstacles(const struct dr_sql_table *t, struct dr_arena *a,
     list_children(&l, t, false);
     list_children(&l, t, true);
     list_triggers(&l, t);
-    if (t->may_miss_children && t->index_count > 0 && dr_sql_table_fires(t, DR_SQL_ON_DELETE)) {
-        add_reason(&l, DR_OBSTACLE_DELETE,
-                   "it has a DELETE trigger, so drover cannot rule out a cascade into a table that "
-                   "this login cannot see; grant PROCESS");
-    }
+    list_hidden(&l, t);
 }
 
 /* ---- judging ---- */
@@ -241,6 +253,15 @@ static const struct dr_sql_obstacle *refuse_group(const struct dr_sql_obstacle *
     const bool is_trigger = first->kind == DR_OBSTACLE_TRIGGER;
     const struct dr_sql_obstacle *o = first;
     DR_AUTO(str) struct dr_str fact = {};
+    if (first->kind == DR_OBSTACLE_HIDDEN_TRIGGERS) {
+        (void)DR_REFUSE_WITHOUT(DR_CONSENT_TRIGGERS, why,
+                                "%s may have triggers that this login cannot see, and what they "
+                                "change is not archived; run %s, or set ‹allow_triggers›: true to "
+                                "let them run",
+                                shown, first->text);
+        dr_causes_add(intent->causes, why, nullptr);
+        return find_in_the_way(first->next, intent);
+    }
     if (first->table == nullptr && !is_trigger) {
         (void)dr_fail(why, DR_REFUSED, "%s cannot be purged: %s", shown, first->text);
         dr_causes_add(intent->causes, why, nullptr);

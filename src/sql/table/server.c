@@ -43,60 +43,6 @@ static void take_partition(struct sql_reading *r, const struct dr_value *v)
     add_relative(r, sql_table_is_true(&v[3]) && !t->is_partitioned ? &t->heirs : &t->partitions, v);
 }
 
-static void run(struct sql_reading *r, const char *before, const char *quoted, const char *after)
-{
-    struct dr_str sql = {};
-    dr_str_addf(&sql, "%s %s %s", before, quoted, after);
-    sql_table_ask_about(r, dr_sql_keep(&r->x, &sql), nullptr, nullptr, nullptr);
-}
-
-static void take_opened(struct sql_reading *r, const struct dr_value *v)
-{
-    r->tables_opened = v[0].i;
-}
-
-/* How many tables MariaDB opens for the statement. Now and then it also opens its statistics, so
- * the lesser of two counts is taken. */
-static int64_t count_opened(struct sql_reading *r, const char *verb, const char *quoted)
-{
-    int64_t total[3];
-    for (int i = 0; i < 3; i++) {
-        if (i > 0) {
-            run(r, verb, quoted, "WHERE FALSE");
-        }
-        sql_table_ask_about(r,
-                            "SELECT CAST(SUM(variable_value) AS SIGNED) FROM "
-                            "information_schema.session_status WHERE variable_name IN "
-                            "('TABLE_OPEN_CACHE_HITS', 'TABLE_OPEN_CACHE_MISSES')",
-                            nullptr, nullptr, take_opened);
-        total[i] = r->tables_opened;
-    }
-    return total[1] - total[0] < total[2] - total[1] ? total[1] - total[0] : total[2] - total[1];
-}
-
-/* For a DELETE, MariaDB opens every table that a cascade or a trigger may change. If those are more
- * than the known children account for, one of them is hidden from this login. */
-static void look_for_hidden_cascade(struct sql_reading *r)
-{
-    struct dr_sql_table *t = r->table;
-    if (r->x.rc != DR_OK || dr_sql_table_fires(t, DR_SQL_ON_DELETE) || t->is_versioned) {
-        return;
-    }
-    int64_t surplus = count_opened(r, "EXPLAIN DELETE FROM", t->quoted) -
-                      count_opened(r, "EXPLAIN SELECT 1 FROM", t->quoted);
-    const char *last = "";
-    for (uint32_t i = 0; surplus > 0 && i < t->child_count; i++) {
-        const struct dr_sql_foreign_key *k = &t->child[i];
-        const char *child = dr_sql_table_name(&r->x, k->child_schema, k->child_table);
-        if (k->on_delete != DR_SQL_RESTRICT && strcmp(child, last) != 0) {
-            surplus -= k->is_self ? 1 : count_opened(r, "EXPLAIN DELETE FROM", child);
-            last = child;
-        }
-    }
-    r->x.rc = r->x.rc == DR_READONLY ? DR_DENIED : r->x.rc;
-    t->has_hidden_cascade = !sql_table_ignore_error(r) && surplus > 0;
-}
-
 static void take_zoned_index(struct sql_reading *r, const struct dr_value *v)
 {
     r->table->has_zoned_index = sql_table_is_true(&v[0]);
@@ -170,9 +116,8 @@ void sql_table_read_storage(struct sql_reading *r)
     if (may_derive_times(t) && dr_sqldb_info(r->x.db)->zone[0] != '\0') {
         sql_table_ask(r, mariadb_zoned_index_sql, take_zoned_index);
     }
-    if (t->may_miss_children) {
-        look_for_hidden_cascade(r);
-    }
+    sql_table_look_for_hidden_cascade(r);
+    sql_table_look_for_hidden_triggers(r);
 }
 
 bool dr_sql_table_shows_triggers(const struct dr_sqldb *db)
@@ -210,6 +155,9 @@ void sql_table_read_privileges(struct sql_reading *r)
     sql_table_ask(r, r->sql->privileges, take_privileges);
     if (t->dialect != DR_SQL_MARIADB) {
         return;
+    }
+    if (t->privileges.may_miss_triggers) {
+        t->privileges.may_miss_triggers = sql_table_lacks_trigger_role(r);
     }
     for (uint32_t i = 0; i < t->column_count; i++) {
         if (!t->column[i].is_generated) {

@@ -20,7 +20,6 @@ struct sql_reading {
     size_t room, inner_room[4]; /* of the arrays that the running query fills */
     bool lacks_parents, lacks_children, lacks_triggers, lacks_partitions; /* false if not known */
     bool has_restrictions, has_publications, has_shard_ledger, has_timescale, is_readable;
-    int64_t tables_opened; /* by this session of MariaDB, so far */
 };
 
 /* Takes one row. */
@@ -53,3 +52,9 @@ bool sql_table_is_readable(struct sql_reading *r, const char *schema, const char
 void sql_table_read_storage(struct sql_reading *r);
 void sql_table_read_shard(struct sql_reading *r); /* shard.c */
 void sql_table_read_privileges(struct sql_reading *r);
+
+/* ---- hidden.c ---- */
+void sql_table_look_for_hidden_cascade(struct sql_reading *r);
+void sql_table_look_for_hidden_triggers(struct sql_reading *r);
+/* For a login to which the catalog denies the privilege TRIGGER: whether its roles lack it too. */
+bool sql_table_lacks_trigger_role(struct sql_reading *r);

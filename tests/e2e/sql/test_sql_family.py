@@ -414,7 +414,6 @@ def test_hidden_foreign_keys_never_cascade(site):
 
     # One that restricts blocks it.
     site.as_root("DROP TABLE `se-cret`.b")
-    assert "PROCESS" in site.purge(*LEFT, "--dry-run")
     site.purge(*LEFT, code=BLOCKED)
     same(site.content(), before)
 

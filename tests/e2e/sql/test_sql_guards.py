@@ -201,14 +201,15 @@ def a_filter_takes_a_tree_from_its_leaves(db):
 def a_cascade_into_a_table_that_the_login_cannot_see_is_refused(db):
     db.parents("CASCADE")
     db.fill("alone", "id int PRIMARY KEY", "n", 8)
-    url = db.login("narrow", "SELECT, INSERT, UPDATE, DELETE ON cart", "SELECT, INSERT, UPDATE, DELETE ON alone")
+    rights = "SELECT, INSERT, UPDATE, DELETE, TRIGGER"
+    url = db.login("narrow", f"{rights} ON cart", f"{rights} ON alone")
     db.refuses(COMMANDS, "cart", ("PROCESS" if db.kind == "mariadb" else "line",), url=url,
                denied={"mariadb": (), "mysql": LINKED, "postgres": (FAMILY,)}[db.kind])
     db.accepts((FILTER, PLAIN, TENANT), "alone", url=url)
     db.trigger("touch", "AFTER UPDATE", "alone", "INSERT INTO cart VALUES (0)")
     db.accepts((PLAIN,), "alone", url=url)
     if db.kind == "mariadb":
-        db.trigger("audit", "AFTER DELETE", "alone", "SET @seen = 1")
+        db.trigger("audit", "AFTER DELETE", "alone", "DELETE FROM line WHERE id = 0")
         db.refuses(COMMANDS, "alone", ("PROCESS",), "--allow-triggers", url=url)
         db.admin("GRANT PROCESS ON *.* TO narrow;")
         db.refuses(COMMANDS, "cart", ("line",), url=url, denied=LINKED)
@@ -218,6 +219,55 @@ def a_cascade_into_a_table_that_the_login_cannot_see_is_refused(db):
     db.admin("GRANT DELETE ON line TO narrow;" + "REVOKE PROCESS ON *.* FROM narrow;" * (db.kind == "mariadb"))
     db.refuses((FILTER, PLAIN), "cart", ("PROCESS" if db.kind == "mariadb" else "secret",), url=url)
     assert len(db.rows("line")) == 3
+
+
+@case("mariadb")
+def a_visible_cascade_does_not_cover_a_hidden_one(db):
+    """The notes are reached in two ways, and the login may only read the lines."""
+    def refers(column, parent):
+        return f"FOREIGN KEY ({column}) REFERENCES {parent} (id) ON DELETE CASCADE"
+
+    db.parents("CASCADE")
+    db.fill("note", f"cart int, line int, {refers('cart', 'cart')}, {refers('line', 'line')}", "1, 1", 1)
+    url = db.login("narrow", "SELECT, INSERT, DELETE ON cart", "SELECT ON line", "SELECT ON note")
+    db.accepts((PLAIN,), "cart", url=url, stays="id <= 3 OR id > 5")
+    db.fill("secret", f"cart int, {refers('cart', 'cart')}", "4", 1)
+    db.refuses((FILTER, PLAIN), "cart", ("GRANT PROCESS ON *.* TO 'narrow'@'%'",), url=url)
+    db.admin("GRANT DELETE ON line TO narrow; GRANT DELETE ON note TO narrow;")
+    db.refuses((PLAIN,), "cart", ("PROCESS",), url=url)
+    db.trigger("audit", "AFTER DELETE", "line", "DELETE FROM secret WHERE cart = 0")
+    db.admin("GRANT SELECT ON *.* TO narrow;")
+    db.accepts((PLAIN,), "cart", url=url, stays="id <> 5")
+
+
+@case("mariadb")
+def a_hidden_key_keeps_the_rows_of_a_ring(db):
+    db.fill("node", "id int PRIMARY KEY, up int, FOREIGN KEY (up) REFERENCES node (id)", "n, NULL", 8)
+    db.sql("UPDATE node SET up = id % 5 + 1 WHERE id <= 5;")
+    url = db.login("owner", "ALL ON drover.*")
+    db.accepts((FAMILY,), "node", url=url)
+    db.admin("CREATE DATABASE far; CREATE TABLE far.pin (node int REFERENCES drover.node (id));"
+             "INSERT INTO far.pin VALUES (3);")
+    assert "PROCESS" in db.ask(FAMILY, "node", url=url, code=BLOCKED)
+    assert len(db.rows("node")) == 8
+    db.admin("DROP DATABASE far;")
+
+
+@case("mysql")
+def triggers_that_the_login_cannot_see_are_refused(db):
+    db.fill("cart", "id int PRIMARY KEY, note text", "n, 'a'", 8)
+    url = db.login("narrow", "SELECT, INSERT, UPDATE, DELETE, CREATE TEMPORARY TABLES ON drover.*")
+    grant = "GRANT TRIGGER ON `drover`.`cart` TO 'narrow'@'%'"
+    db.refuses(COMMANDS, "cart", (grant, "--allow-triggers"), url=url)
+    update = "sql", "update", "--url", url, "--table", "cart", "--where", "id = 1", "--set", "note = 'b'", "--yes"
+    assert grant in db.drover(*update, code=REFUSED)
+    db.accepts((PLAIN,), "cart", "--allow-triggers", url=url)
+    db.ask(PLAIN, "cart", "--dry-run", url=db.login("reader", "SELECT ON cart"))
+    db.admin("CREATE ROLE watchers; GRANT TRIGGER ON `dr_ver`.* TO watchers; GRANT watchers TO narrow;"
+             "SET DEFAULT ROLE watchers TO narrow;")
+    db.accepts((PLAIN,), "cart", url=url)
+    db.admin(f"DROP ROLE watchers; {grant};")
+    db.accepts((PLAIN, FAMILY), "cart", url=url)
 
 
 @case("mariadb", long=INNODB)

@@ -320,7 +320,7 @@ def login_needs_only_the_masked_columns(site):
     whole = people(site, "granted", 10)
     login = "masker" if site.dialect == "postgres" else "'masker'@'127.0.0.1'"
     site.admin(f"CREATE USER {login} " + ("PASSWORD" if site.dialect == "postgres" else "IDENTIFIED BY") + " 'secret';"
-               f" GRANT SELECT, UPDATE (phone) ON granted TO {login};")
+               f" GRANT SELECT, TRIGGER, UPDATE (phone) ON granted TO {login};")
     with mock.patch.object(site, "url", re.sub("//[^@]*@", "//masker:secret@", site.url)):
         assert "UPDATE" in mask(site, "granted", "id < 5", ("name=null",), code=REFUSED)
         mask(site, "granted", "id < 5", ("phone=null",))

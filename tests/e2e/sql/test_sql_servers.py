@@ -228,7 +228,7 @@ def a_table_that_loses_its_transactions_under_a_batch_loses_no_row(db):
 def a_restore_creates_no_table_that_it_may_not_fill(db):
     db.fill("copied_back", "id int PRIMARY KEY", "n", 5)
     db.admin(f"CREATE USER narrow IDENTIFIED BY '{db.password}'; GRANT CREATE ON drover.* TO narrow;"
-             "GRANT SELECT, INSERT, DELETE ON drover.copied_back TO narrow; GRANT PROCESS ON *.* TO narrow;")
+             "GRANT SELECT, INSERT, DELETE, TRIGGER ON drover.copied_back TO narrow; GRANT PROCESS ON *.* TO narrow;")
     db.purge("copied_back", "id <= 2", url=db.url.replace("//drover:", "//narrow:"))
     assert "SELECT and INSERT" in db.drover("restore", "1", "id=1", "--into", "back", "--yes", code=REFUSED)
     db.admin("GRANT CREATE, SELECT, INSERT ON drover.back TO narrow;")

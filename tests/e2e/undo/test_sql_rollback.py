@@ -183,7 +183,7 @@ def a_login_that_could_not_undo_is_refused(db):
     db.fill("guarded", "id int PRIMARY KEY, v int", "n, n", 20)
     reader = login(db, "reader", "SELECT ON guarded")
     assert not whole_plan(db, "guarded", "id < 5", url=reader)["rehearsed"]
-    url = login(db, "deleter", "SELECT, DELETE, UPDATE, INSERT (id) ON guarded")
+    url = login(db, "deleter", "SELECT, DELETE, UPDATE, TRIGGER, INSERT (id) ON guarded")
     said = db.purge("guarded", "id < 5", url=url, code=REFUSED)
     assert "INSERT" in said and "--irreversible" in said
     assert len(db.rows("guarded")) == 20
@@ -204,7 +204,7 @@ def dropping_a_tenant_needs_the_right_to_create_its_tables(db):
                  "ALTER TABLE tenant.t OWNER TO keeper;")
     else:
         db.admin("CREATE DATABASE tenant; CREATE TABLE tenant.t (id int PRIMARY KEY); INSERT INTO tenant.t VALUES (1);")
-        url = login(db, "keeper", "SELECT ON drover.*", "SELECT, INSERT, UPDATE, DELETE, DROP ON tenant.*")
+        url = login(db, "keeper", "SELECT ON drover.*", "SELECT, INSERT, UPDATE, DELETE, DROP, TRIGGER ON tenant.*")
     shutil.rmtree(db.data, ignore_errors=True)
     job = "tenant", "drop", "--url", url, "--database", "tenant", "--drop-when-empty", "--yes"
     assert "CREATE" in db.drover(*job, code=REFUSED)

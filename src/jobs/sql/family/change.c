@@ -308,6 +308,65 @@ void family_delete_some(struct family_run *r, struct family_table *t, const char
                       t->quoted, condition, rows_max));
 }
 
+/* Deletes those rows of the groups that no row refers to. Returns how many have gone. */
+static uint64_t delete_unreferenced(struct family_db *db, const struct family_rows *groups)
+{
+    uint64_t deleted = 0;
+    for (const struct family_rows *g = groups; g != nullptr; g = g->next) {
+        dr_sql_exec(&db->x, "DELETE IGNORE FROM %s WHERE %s ORDER BY %s DESC", g->table->quoted,
+                    family_by_key(db, g), g->table->key.text);
+        deleted += db->x.count;
+    }
+    return family_ok(db) ? deleted : 0;
+}
+
+static const struct family_table *find_remaining(struct family_db *db,
+                                                 const struct family_rows *groups)
+{
+    for (const struct family_rows *g = groups; g != nullptr; g = g->next) {
+        if (dr_sql_count(&db->x, "SELECT 1 FROM %s WHERE %s LIMIT 1", g->table->quoted,
+                         family_by_key(db, g)) > 0) {
+            return g->table;
+        }
+    }
+    return nullptr;
+}
+
+static void open_rings(struct family_db *db, const struct family_rows *groups)
+{
+    for (const struct family_rows *g = groups; g != nullptr; g = g->next) {
+        for (const struct family_link *l = g->table->links_up; l != nullptr; l = l->next_up) {
+            const struct family_column *c = l->from.at[l->from.count - 1];
+            if (l->is_declared && l->parent->component == g->table->component &&
+                c->described->is_nullable) {
+                dr_sql_exec(&db->x, "UPDATE IGNORE %s SET %s = NULL WHERE %s", g->table->quoted,
+                            c->quoted, family_by_key(db, g));
+            }
+        }
+    }
+}
+
+/* The trial of must_prevent_cascades, for rows that may refer to each other. */
+static void try_with_keys_on(struct family_db *db, const struct family_rows *groups)
+{
+    dr_sql_exec(&db->x, "SAVEPOINT trial");
+    (void)delete_unreferenced(db, groups);
+    const struct family_table *remaining = find_remaining(db, groups);
+    if (remaining != nullptr) {
+        open_rings(db, groups);
+        while (delete_unreferenced(db, groups) > 0) {
+        }
+        remaining = find_remaining(db, groups);
+    }
+    dr_sql_exec(&db->x, "ROLLBACK TO SAVEPOINT trial");
+    if (remaining != nullptr) {
+        dr_sql_fail(&db->x, DR_REFUSED,
+                    "a table that this login cannot see may refer to rows of %s; run GRANT PROCESS "
+                    "ON *.* for the login, so that drover can see all foreign keys",
+                    remaining->shown);
+    }
+}
+
 /* PostgreSQL checks foreign keys at the end of a statement, so it gets one statement. MariaDB
  * checks row by row, so its checks are switched off: all that refers to these rows is among them.
  */
@@ -319,6 +378,9 @@ void family_delete_together(struct family_run *r, const struct family_rows *grou
     uint64_t recorded = 0;
     uint64_t deleted = 0;
     const char *zone = nullptr;
+    if (r->model->may_miss_links) {
+        try_with_keys_on(db, groups);
+    }
     family_set(db, db->x.syntax->checks_off);
     for (const struct family_rows *g = groups; g != nullptr; g = g->next) {
         struct family_table *t = g->table;

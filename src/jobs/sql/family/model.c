@@ -11,6 +11,7 @@
 #include "jobs/sql/family/kind.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/select/purge_spec.h"
+#include "sql/table/hidden.h"
 #include "sql/text/sqltext.h"
 
 constexpr size_t BLOCK_BYTES = 64 * 1024;
@@ -212,23 +213,6 @@ static enum family_action action_of(const struct family_model *m, const json_t *
                : FAMILY_DELETE;
 }
 
-/* MariaDB's catalog hides the rule from a login that only reads, but the definition shows it. */
-static enum dr_sql_action read_hidden_rule(struct family_db *db, const struct family_table *child,
-                                           const char *name)
-{
-    const struct dr_sql_rows rows = dr_sql_query(&db->x, "SHOW CREATE TABLE %s", child->quoted);
-    const char *at =
-        strstr(dr_sql_cell(&rows, 0, 1),
-               dr_sql_format(&db->x, "  CONSTRAINT %s FOREIGN KEY", dr_sql_name(&db->x, name)));
-    if (at == nullptr) {
-        return DR_SQL_UNKNOWN_ACTION;
-    }
-    const char *line = dr_sql_format(&db->x, "%.*s", (int)strcspn(at, "\n"), at);
-    return strstr(line, ") ON DELETE CASCADE") != nullptr    ? DR_SQL_CASCADE
-           : strstr(line, ") ON DELETE SET NULL") != nullptr ? DR_SQL_SET_NULL
-                                                             : DR_SQL_RESTRICT;
-}
-
 static void add_foreign_key(struct family_model *m, const json_t *job, struct family_table *parent,
                             struct dr_sql_foreign_key *k)
 {
@@ -242,7 +226,7 @@ static void add_foreign_key(struct family_model *m, const json_t *job, struct fa
                             .is_declared = true};
     if (l.child != nullptr && !l.child->is_kept && k->on_delete == DR_SQL_UNKNOWN_ACTION &&
         db->is_dry_run) {
-        k->on_delete = read_hidden_rule(db, l.child, k->name);
+        k->on_delete = dr_sql_table_hidden_rule(&db->x, l.child->quoted, k->name);
     }
     if (l.child == nullptr || (k->on_delete == DR_SQL_UNKNOWN_ACTION && !l.child->is_kept)) {
         dr_sql_fail(&db->x, DR_DENIED,
