@@ -4,7 +4,10 @@
 #include <string.h>
 
 #include "api/api_private.h"
+#include "engine/job/refusals.h"
 #include "engine/rollback/rollback.h"
+
+constexpr size_t ACCEPTED_MAX = 10000;
 
 struct body {
     struct dr_rollback_request request;
@@ -28,6 +31,7 @@ static enum dr_code read_body(const struct dr_call *c, struct body *b, struct dr
     (void)dr_jr_bool(&r, "keep_dest", false, &b->request.keeps_dest);
     (void)dr_jr_bool(&r, "undo_later", false, &b->request.undoes_later);
     (void)dr_jr_object(&r, "options", false, &b->request.fit);
+    (void)dr_jr_array(&r, "accept", false, ACCEPTED_MAX, &b->request.accept);
     (void)dr_jr_bool(&r, "reset_options", false, &b->request.resets_fit);
     DR_TRY(dr_jr_finish(&r));
     if (strlen(b->reason) >= DR_REASON_BYTES) {
@@ -46,6 +50,20 @@ static enum dr_code dry_run(struct dr_call *c, const struct dr_rollback *r, stru
     return rc;
 }
 
+static enum dr_code guard(struct dr_call *c, const struct dr_rollback *r, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *preview = nullptr;
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_ERR_BYTES);
+    struct dr_warnings *decisions = dr_warnings_create(arena);
+    const enum dr_code rc = dr_rollback_guard(r, decisions, &preview, err);
+    if (rc != DR_OK) {
+        c->error_source = DR_AT_NOTHING;
+        c->refusals = dr_refusals_list(decisions);
+        dr_refusals_append(c->refusals, err);
+    }
+    return rc;
+}
+
 static enum dr_code answer(struct dr_call *c, const struct body *b, struct dr_err *err)
 {
     const struct dr_serve *serve = c->api->serve;
@@ -55,8 +73,13 @@ static enum dr_code answer(struct dr_call *c, const struct body *b, struct dr_er
     DR_TRY(dr_queue_op(serve->queue, c->op_id, &op, err));
     DR_TRY(dr_rollback_init(&r, serve->queue, serve->context, &op, &b->request, &c->error_source,
                             err));
-    return b->is_dry_run ? dry_run(c, &r, err)
-                         : dr_api_set_desired_state(c, DR_DESIRED_ROLLBACK, &r, b->reason, err);
+    if (b->is_dry_run) {
+        return dry_run(c, &r, err);
+    }
+    if (!r.is_stop) {
+        DR_TRY(guard(c, &r, err));
+    }
+    return dr_api_set_desired_state(c, DR_DESIRED_ROLLBACK, &r, b->reason, err);
 }
 
 enum dr_code dr_api_rollback(struct dr_call *c, struct dr_err *err)

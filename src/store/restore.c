@@ -4,6 +4,9 @@
 
 #include <string.h>
 
+#include "data/decision.h"
+#include "store/restore_decision.h"
+
 const char *dr_reject_cause_name(enum dr_reject_cause cause)
 {
     static const char *const names[] = {
@@ -51,6 +54,18 @@ const char *dr_difference_name(enum dr_difference_kind kind)
     return names[kind];
 }
 
+/* Takes the reference of `entry`. */
+static enum dr_code add_once(json_t *differences, json_t *entry, struct dr_err *err)
+{
+    for (size_t i = 0; i < json_array_size(differences); i++) {
+        if (json_equal(json_array_get(differences, i), entry)) {
+            json_decref(entry);
+            return DR_OK;
+        }
+    }
+    return dr_json_add(differences, entry, err);
+}
+
 static enum dr_code add_difference(const struct dr_restore *restore, const char *kind,
                                    const struct dr_difference *d, const char *warning,
                                    struct dr_err *err)
@@ -61,13 +76,7 @@ static enum dr_code add_difference(const struct dr_restore *restore, const char 
     json_t *entry = json_pack("{s:s, s:s, s:s?, s:s?, s:s?, s:b, s:s*}", "kind", kind, "table",
                               d->table, "column", d->column, "from", d->from, "to", d->to,
                               "settled", d->is_settled, "warning", warning);
-    for (size_t i = 0; i < json_array_size(restore->differences); i++) {
-        if (json_equal(json_array_get(restore->differences, i), entry)) {
-            json_decref(entry);
-            return DR_OK;
-        }
-    }
-    return dr_json_add(restore->differences, entry, err);
+    return add_once(restore->differences, entry, err);
 }
 
 enum dr_code dr_restore_differ(const struct dr_restore *restore, const struct dr_difference *d,
@@ -81,6 +90,30 @@ enum dr_code dr_restore_warn(const struct dr_restore *restore, const char *table
 {
     const struct dr_difference d = {.table = table, .column = column, .is_settled = true};
     return add_difference(restore, "column_warning", &d, text, err);
+}
+
+enum dr_code dr_restore_add_decision(const struct dr_restore *restore, const char *table,
+                                     const char *column, const char *name, const char *text,
+                                     struct dr_err *err)
+{
+    if (restore->differences == nullptr) {
+        return DR_OK;
+    }
+    json_t *entry = json_pack("{s:s, s:s, s:s?, s:n, s:n, s:b, s:s, s:s}", "kind", "decision",
+                              "table", table, "column", column, "from", "to", "settled", false,
+                              "accept", name, "message", text);
+    return add_once(restore->differences, entry, err);
+}
+
+void dr_restore_list_decisions(const json_t *differences, struct dr_warnings *list)
+{
+    DR_JSON_EACH (d, differences) {
+        const char *name = dr_json_get_text(d, "accept");
+        if (name != nullptr) {
+            dr_require_decision(list, DR_LOSS_DATA_AT_RISK, name, nullptr, "%s",
+                                dr_json_get_string(d, "message"));
+        }
+    }
 }
 
 /* ---- options ---- */

@@ -457,7 +457,8 @@ static void an_operation_has_no_key_that_is_not_described(void **state)
     {
         assert_non_null(json_object_get(op, key));
     }
-    static const char *const optional[] = {"warnings", "part", "by_part", "kept_for_tier"};
+    static const char *const optional[] = {"warnings", "part", "by_part", "kept_for_tier",
+                                           "kept_as_incomplete"};
     const size_t optional_count = sizeof optional / sizeof optional[0];
     for (size_t i = 0; i < optional_count; i++) {
         assert_null(json_object_get(a.json, optional[i]));

@@ -125,7 +125,7 @@ def test_rows_that_were_reset_and_then_deleted_come_back_in_every_round(site):
     site.sql("DELETE FROM posts WHERE id < 6; UPDATE users SET inviter = NULL WHERE id = 6")
     roll_back(site, before)
     site.sql("UPDATE users SET inviter = 7 WHERE id = 6")
-    site.drover(*ROLLBACK)
+    site.drover(*ROLLBACK, code=BLOCKED)
     same([(line["key"], line["fate"], line["reference"]) for line in site.listed()], [({"id": 6}, "conflict", True)])
 
 
@@ -193,7 +193,7 @@ def test_children_in_format_1_wait_for_a_renamed_parent(site):
         drover.run(*ROLLBACK, code=BLOCKED)
         same(owners(), left)
         for _ in range(2):
-            drover.run(*ROLLBACK, "--rename-table", "users=people")
+            drover.run(*ROLLBACK, "--rename-table", "users=people", code=BLOCKED)
             same(owners(), {row[0] for row in db.execute("SELECT id FROM people")} - {1})
         assert owners() > left
         same(db.execute("SELECT DISTINCT count(*) FROM events GROUP BY user_id").fetchall(), [(2,)])
@@ -267,7 +267,7 @@ def test_children_of_a_conflict_are_known_whatever_their_case(site):
              "INSERT INTO posts VALUES (1, 'ANN'), (2, 'ann')")
     site.purge(*LEFT)
     site.insert("users", [("Ann", 0)])
-    site.drover(*ROLLBACK)
+    site.drover(*ROLLBACK, code=BLOCKED)
     same((site.counts(), site.numbers("SELECT id FROM posts")), ((0, 3, 0, 0), []))
 
 

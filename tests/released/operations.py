@@ -9,6 +9,7 @@ import cases
 import shared
 import snapshot
 import tier_files
+from harness import BLOCKED
 from lost_folder import lose
 from program import same, same_or_more, wait_for
 
@@ -242,7 +243,8 @@ def check(new_drover, store, name, case):
                 drover.run("archive", "verify", op)
             # A manifest that the release wrote names the database by its path in the recording.
             is_moved = future == "import rollback"
-            drover.run("rollback", op, "--yes", *("--url", store.url, "--same-database") * is_moved)
+            drover.run("rollback", op, "--yes", *("--url", store.url, "--same-database") * is_moved,
+                       code=BLOCKED if case.conflicts else 0)
             same("data after the rollback", look(drover, store, case), expected["before"])
             undone = progress(drover, op)
             same("rolled back", (undone["status"], undone["conflicts"]), ("rolled back", case.conflicts))

@@ -278,6 +278,12 @@ def run_command(command, code=0, input=None, timeout=COMMAND_SECONDS_MAX, **opti
     return subprocess.CompletedProcess(process.args, process.returncode, out, errors)
 
 
+def accept(site, topic, *subjects):
+    """The options that record a decision about tables, or TABLE.COLUMN, in the usual schema of an SQL site."""
+    schema = {"sqlite": "main", "postgres": "public", "mariadb": "drover"}[site.dialect]
+    return [word for subject in subjects for word in ("--accept", f"{topic}:{schema}.{subject}")]
+
+
 def run_drover(data, *words, **how):
     return run_command([DROVER, "--data", data, *words], **how)
 

@@ -9,7 +9,7 @@ import re
 
 from lost_folder import lose
 from read_archive import unzstd
-from harness import KILLED, run_command
+from harness import BLOCKED, KILLED, run_command
 
 MARK = "pr1vatemark"  # tests put it into keys and other columns, and never into a job
 ZSTD_MAGIC = bytes.fromhex("28B52FFD")
@@ -83,7 +83,8 @@ class Vault:
         self.hides("archive", "import", backup)
         self.hides("archive", "verify", 1)
         dest = job[job.index("--dest"):][:2] if "--dest" in job else ()
-        self.hides("rollback", 1, "--yes", "--url", job[job.index("--url") + 1], *dest)
+        self.hides("rollback", 1, "--yes", "--url", job[job.index("--url") + 1], *dest,
+                   code=BLOCKED if take_key else 0)
         assert contents() == expected
         listed = self.hides("archive", "conflicts", 1).stdout
         assert bool(self.pattern.search(listed.encode())) == bool(take_key), listed

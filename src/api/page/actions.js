@@ -34,12 +34,24 @@ export async function approve(op) {
   ask('Start', question, [plan && undoNote(plan), storeOf(op), scopeFacts(plan)], () => steer(op, 'resume'), {destroys: losesData(op)});
 }
 
+const decisionBox = ({accept, message}) => h('p', h('label', h('input', {type: 'checkbox', value: accept, required: true}), ' ', message));
+
 async function rollBack(op) {
   const [question, {plan}] = await Promise.all([getQuestion(op, 'rollback'),
     get(`operations/${op.id}/plan`).catch(() => ({}))]); // must not prevent a rollback
   const reason = reasonInput();
-  ask('Roll back', question, [storeOf(op), scopeFacts(plan), field('Note (optional)', reason)],
-    () => steer(op, 'rollback', {reason: reason.value}), {destroys: undoLosesData(op)});
+  const decisions = h('div');
+  async function submit() {
+    const accept = [...decisions.querySelectorAll(':checked')].map(box => box.value);
+    try {
+      await steer(op, 'rollback', {reason: reason.value, accept});
+    } catch (error) {
+      const open = error.refusals?.filter(refusal => refusal.accept) ?? [];
+      decisions.append(...open.map(decisionBox));
+      throw open.length > 0 ? new Error('Nothing was changed. Avoid each of these dangers, or accept it.') : error;
+    }
+  }
+  ask('Roll back', question, [storeOf(op), scopeFacts(plan), decisions, field('Note (optional)', reason)], submit, {destroys: undoLosesData(op)});
 }
 
 function stop(op) {

@@ -72,6 +72,7 @@ function undoText(op) {
   if (op.irreversible) return 'None: the operation is irreversible';
   if (op.past_no_return) return 'None: the point of no return has passed';
   if (op.archive_expired) return 'None: the archive has expired';
+  if (op.kept_as_incomplete) return 'Archive kept until you remove it, because not everything is back';
   if (op.kept_for_tier) return 'Archive kept while the cold tier has the rows';
   return op.archive_until && `Archive kept until ${when(op.archive_until)}`;
 }

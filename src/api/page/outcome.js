@@ -56,7 +56,8 @@ export function rollbackCounts(op) {
       troubleFigures(op.items)),
     op.ended_at && misfits + damaged > 0 && h('p.note.bad', op.archive_expired
       ? 'Not everything is back, and the archive has expired.'
-      : `Not everything is back. Remove the cause, then ${isRestore(op) ? 'restore' : 'roll back'} again.`));
+      : `Not everything is back. Remove the cause, then ${isRestore(op) ? 'restore' : 'roll back'} again.`),
+    op.cause === 'incomplete' && misfits + damaged === 0 && h('p.note.bad', 'Not everything is back. Newer changes, a trigger or a legal hold were in the way.'));
 }
 
 // The list holds keys, which a reader may not see.

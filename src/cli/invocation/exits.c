@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Maps result codes and final statuses to exit codes. Pure. */
 #include "cli/invocation/exits.h"
+#include "engine/operation/cause.h"
 
 /* For drover's own files, SQLite's "cannot open" and a missing parent folder both mean that the
  * location is not writable. */
@@ -114,7 +115,10 @@ enum dr_exit dr_exit_of_op(const struct dr_op *op, bool is_undo_asked)
     case DR_O_ROLLBACK_BLOCKED:
         return DR_EXIT_BLOCKED;
     case DR_O_ROLLED_BACK:
-        return is_undo_asked ? DR_EXIT_DONE : DR_EXIT_ROLLED_BACK;
+        if (!is_undo_asked) {
+            return DR_EXIT_ROLLED_BACK;
+        }
+        return dr_cause_is_undo_partial(op) ? DR_EXIT_BLOCKED : DR_EXIT_DONE;
     case DR_O_PLANNED:
     case DR_O_QUEUED:
     case DR_O_RUNNING:

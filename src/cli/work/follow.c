@@ -14,6 +14,7 @@
 #include "cli/state/state.h"
 #include "cli/work/work.h"
 #include "engine/job/supersede.h"
+#include "engine/operation/cause.h"
 #include "engine/operation/logins.h"
 #include "engine/operation/parts.h"
 #include "engine/operation/show.h"
@@ -580,7 +581,7 @@ static void say_ending(struct dr_cli *c, const struct dr_op *op)
     dr_cli_say(c, "operation %lld (%s%s %s) is %s: %stook %s", (long long)op->id, kind,
                strchr(kind, ' ') != nullptr ? " of" : "", op->target, dr_show_status(c->queue, op),
                dr_str_text(&what), dr_human_ms(dr_show_took_ms(c->queue, op), took, sizeof took));
-    if (dr_op_is_incomplete(op)) {
+    if (dr_op_is_incomplete(op) || dr_cause_is_undo_partial(op)) {
         say_incomplete(c, op);
         return;
     }

@@ -15,6 +15,7 @@
 #include "engine/expiry/keys.h"
 #include "engine/history/history.h"
 #include "engine/legal/legal_hold.h"
+#include "engine/operation/cause.h"
 #include "engine/operation/logins.h"
 #include "engine/operation/steer.h"
 #include "engine/privacy/erasure/erasure.h"
@@ -37,7 +38,7 @@ bool dr_registry_has_ended(const struct dr_op *op)
 bool dr_registry_is_due(const struct dr_op *op, dr_wall_ms now)
 {
     return op->archive_until > 0 && op->archive_until <= now && dr_registry_has_ended(op) &&
-           op->needed_by == 0;
+           op->needed_by == 0 && !dr_cause_keeps_archive(op);
 }
 
 bool dr_registry_is_left_in_bucket(const struct dr_op *op, dr_wall_ms ended_before)
@@ -194,6 +195,10 @@ static bool is_needed(const struct sweep *s, const struct dr_op *op)
 {
     if (!dr_registry_has_ended(op)) {
         return keep(s, op, "unfinished", "the operation has not ended; finish it or stop it");
+    }
+    if (dr_cause_keeps_archive(op) && op->parent_id == 0) {
+        return keep(s, op, "incomplete",
+                    "its rollback has left items out; expire it by its number");
     }
     if (op->needed_by != 0 && op->needed_by != op->parent_id) {
         DR_AUTO(free)

@@ -190,6 +190,13 @@ void dr_show_incomplete(const struct dr_op *op, struct dr_str *out)
         return;
     }
     dr_str_addf(out, "not everything is back; drover report %lld lists the rest. ", id);
+    if (op->items_misfit + op->items_damaged == 0) {
+        dr_str_add(out, "Newer changes, a trigger or a legal hold were in the way");
+        if (dr_cause_keeps_archive(op) && op->parent_id == 0) {
+            dr_str_addf(out, ". The archive stays until: drover archive expire %lld", id);
+        }
+        return;
+    }
     if (op->items_misfit > 0) {
         dr_str_add(out,
                    "Rejected items stay in the archive until you remove their cause, or add the "
@@ -313,6 +320,9 @@ static json_t *brief_json(struct dr_queue *q, const struct dr_op *op, const json
     dr_json_put(&j, "started_at", dr_json_time(op->started_at));
     dr_json_put(&j, "ended_at", dr_json_time(op->ended_at));
     dr_json_put(&j, "archive_until", dr_json_time(op->archive_until));
+    if (dr_cause_keeps_archive(op)) {
+        dr_json_put(&j, "kept_as_incomplete", json_true());
+    }
     if (op->is_kept_for_tier) {
         dr_json_put(&j, "kept_for_tier", json_true());
     }
@@ -400,6 +410,8 @@ static void add_undo(struct dr_queue *q, const struct dr_op *op, struct dr_str *
         dr_str_add(out, "none, it is irreversible\n");
     } else if (op->is_archive_expired) {
         dr_str_add(out, "none: the archive has expired\n");
+    } else if (dr_cause_keeps_archive(op)) {
+        dr_str_add(out, "kept until you remove it, because not everything is back\n");
     } else if (op->is_kept_for_tier) {
         dr_str_add(out, "kept " DR_WHILE_TIERED "\n");
     } else if (op->archive_until != 0) {

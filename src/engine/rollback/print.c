@@ -66,6 +66,9 @@ static void describe(const json_t *d, bool is_settled, struct dr_str *line)
     if (strcmp(kind, "table_missing") == 0) {
         dr_str_add(line, "is gone; create it again, or give ");
         add_option(line, d, "--rename-table", "NEW");
+    } else if (json_object_get(d, "accept") != nullptr) {
+        dr_str_addf(line, "%s. The rows need --accept ", dr_json_get_string(d, "message"));
+        dr_shell_add_word(line, dr_json_get_string(d, "accept"));
     } else if (strcmp(kind, "table_renamed") == 0) {
         dr_str_addf(line, "goes into %s", dr_json_get_string(d, "to"));
     } else if (strcmp(kind, "trigger_effects") == 0) {

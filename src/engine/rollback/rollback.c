@@ -11,6 +11,7 @@
 #include "base/named.h"
 #include "base/str.h"
 #include "base/url.h"
+#include "data/decision.h"
 #include "engine/address/address.h"
 #include "engine/archive_registry/generation.h"
 #include "engine/archive_registry/registry.h"
@@ -24,6 +25,7 @@
 #include "engine/undo/later.h"
 #include "engine/undo/shard.h"
 #include "sql/dest/dest.h"
+#include "store/restore_decision.h"
 
 constexpr int FIT_BYTES_MAX = 256 * 1024;
 
@@ -61,7 +63,19 @@ static enum dr_code add_option(json_t *fit, const char *key, json_t *value, stru
 static bool changes_options(const struct dr_rollback_request *request)
 {
     return request->resets_fit || request->keeps_dest || request->dest_url != nullptr ||
-           request->undoes_later || json_object_size(request->fit) > 0;
+           request->undoes_later || json_object_size(request->fit) > 0 ||
+           json_array_size(request->accept) > 0;
+}
+
+static enum dr_code add_decisions(json_t *fit, const json_t *names, struct dr_err *err)
+{
+    DR_JSON_EACH (name, names) {
+        if (json_string_length(name) == 0) {
+            return dr_fail(err, DR_INPUT, "accept: expected the names of decisions");
+        }
+    }
+    return json_array_size(names) == 0 ? DR_OK
+                                       : add_option(fit, DR_FIT_ACCEPT, (json_t *)names, err);
 }
 
 /* Adds the request's options to r->fit, which has those of earlier rounds, and sets r->has_new_fit.
@@ -77,8 +91,9 @@ static enum dr_code merge_options(struct dr_rollback *r, const struct dr_rollbac
         json_decref(r->fit);
         r->fit = json_object();
     }
-    const size_t bytes =
-        json_dumpb(request->fit, nullptr, 0, 0) + json_dumpb(r->fit, nullptr, 0, 0);
+    const size_t bytes = json_dumpb(request->fit, nullptr, 0, 0) +
+                         json_dumpb(r->fit, nullptr, 0, 0) +
+                         json_dumpb(request->accept, nullptr, 0, 0);
     if (bytes > FIT_BYTES_MAX) {
         return dr_fail(err, DR_INPUT, "the options of a rollback may have at most %d KiB",
                        FIT_BYTES_MAX / 1024);
@@ -95,7 +110,7 @@ static enum dr_code merge_options(struct dr_rollback *r, const struct dr_rollbac
     DR_JSON_MEMBERS (key, value, request->fit) {
         DR_TRY(add_option(r->fit, key, value, err));
     }
-    return DR_OK;
+    return add_decisions(r->fit, request->accept, err);
 }
 
 /* Checks the operation's stored URL, and may connect to it. A store name or a password that is
@@ -340,9 +355,29 @@ void dr_rollback_fini(struct dr_rollback *r)
     r->job = nullptr;
 }
 
-static bool has_options_besides_undo_later(const json_t *fit)
+enum dr_code dr_rollback_guard(const struct dr_rollback *r, struct dr_warnings *list,
+                               json_t **preview_out, struct dr_err *err)
 {
-    const size_t allowed = json_object_get(fit, DR_LATER_OPTION) != nullptr ? 1 : 0;
+    struct dr_err ignored = {};
+    enum dr_error_source error_source = DR_AT_NOTHING;
+    if (!dr_op_status_is_resting(r->op.status) || r->op.items_done == 0 ||
+        dr_rollback_preview(r, DR_RESTORE_COMPARE, preview_out, &error_source, &ignored) != DR_OK ||
+        r->is_stop) {
+        return DR_OK;
+    }
+    dr_restore_list_decisions(json_object_get(*preview_out, "differences"), list);
+    const enum dr_code rc = dr_decisions_guard(list, r->fit, err);
+    if (rc != DR_OK) {
+        dr_wrap(err, "the rollback of operation %" PRId64, r->op.id);
+    }
+    return rc;
+}
+
+/* Decisions name their tables, so they suit all parts. */
+static bool has_options_for_one_store(const json_t *fit)
+{
+    const size_t allowed = (size_t)(json_object_get(fit, DR_LATER_OPTION) != nullptr) +
+                           (json_object_get(fit, DR_FIT_ACCEPT) != nullptr);
     return json_object_size(fit) > allowed;
 }
 
@@ -391,7 +426,7 @@ enum dr_code dr_rollback_ask(const struct dr_rollback *r, const char *by, const 
     if (r->is_stop && (r->op.status == DR_O_ROLLED_BACK || dr_op_is_incomplete(&r->op))) {
         return dr_fail(err, DR_REFUSED, "operation %" PRId64 " is rolled back already", r->op.id);
     }
-    if (is_erasure_with_parts(&r->op) && has_options_besides_undo_later(r->fit)) {
+    if (is_erasure_with_parts(&r->op) && has_options_for_one_store(r->fit)) {
         return refuse_options(&r->op, err);
     }
     DR_TRY(catch_up_with_archives(r, err));

@@ -3,6 +3,7 @@
  * to today's tables, and a new address. Any thread. Blocks. */
 #pragma once
 
+#include "data/warning.h"
 #include "engine/operation/error_source.h"
 #include "engine/queue/queue.h"
 #include "engine/runner.h"
@@ -10,6 +11,7 @@
 
 struct dr_rollback_request {
     const json_t *fit;     /* see dr_fit_check; may be NULL */
+    const json_t *accept;  /* the names of decisions, which are kept like `fit`; may be NULL */
     bool resets_fit;       /* otherwise `fit` is added to the options of earlier rounds */
     const char *url;       /* NULL: the operation's own */
     bool is_same_database; /* the operator vouches for `url` */
@@ -59,6 +61,12 @@ DR_MUST enum dr_code dr_rollback_ask(const struct dr_rollback *r, const char *by
 DR_MUST enum dr_code dr_rollback_preview(const struct dr_rollback *r, enum dr_restore_mode mode,
                                          json_t **out, enum dr_error_source *error_source_out,
                                          struct dr_err *err);
+/* Compares the archive with today's tables, and adds the decisions that are open to `list`.
+ * DR_REFUSED with DR_CONSENT_LISTED if there is one. *preview_out gets the comparison, or stays
+ * NULL: an operation that is still running must stop at once, and a store that cannot be asked now
+ * must not prevent the desired state. The workers keep undecided rows out in any case. */
+DR_MUST enum dr_code dr_rollback_guard(const struct dr_rollback *r, struct dr_warnings *list,
+                                       json_t **preview_out, struct dr_err *err);
 /* One line for each of "differences", with the option that settles it. */
 void dr_rollback_print_differences(const json_t *preview, bool with_settled, struct dr_str *out);
 /* The four counts of a dry run, and what would not come back. */

@@ -12,6 +12,7 @@
 #include "engine/queue/tier.h"
 #include "engine/request/parse.h"
 #include "engine/undo/shard.h"
+#include "store/restore_decision.h"
 
 constexpr int KEYS_BYTES_MAX = DR_JSON_BYTES_MAX - 64 * 1024; /* workers must read the stored job */
 
@@ -151,8 +152,19 @@ static enum dr_code find_parts(struct dr_request *r, struct dr_op *source, struc
     return dr_queue_op(job->context->queue, r->source_op, source, err);
 }
 
+const json_t *restore_fit(const struct dr_request *r)
+{
+    struct restore_job *job = r->details;
+    if (job->fit == nullptr) {
+        job->fit = json_pack("{s:O*}", DR_FIT_ACCEPT, json_object_get(r->json, "accept"));
+        (void)json_object_update(job->fit, json_object_get(r->json, "options"));
+    }
+    return job->fit;
+}
+
 void restore_release(void *details)
 {
+    json_decref(((struct restore_job *)details)->fit);
     json_decref(((struct restore_job *)details)->parts);
 }
 

@@ -21,6 +21,7 @@ struct restore_job {
     /* Set while planning. */
     const struct dr_context *context;
     bool spares_policy;
+    json_t *fit;            /* see restore_fit */
     json_t *parts;          /* the jobs of its children, oldest part first; or NULL */
     const char *tier_place; /* of the source; or NULL */
     const char *preview;    /* JSON text; keys in it may have zero bytes, unlike a survey's extra */
@@ -117,6 +118,8 @@ void restore_target_close(struct restore_target *t);
 /* ---- the functions of struct dr_kind ---- */
 
 enum dr_code restore_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);
+/* The job's options and decisions, for dr_restore.fit. They live as long as the request. */
+const json_t *restore_fit(const struct dr_request *r);
 enum dr_code restore_locate(struct dr_request *r, const struct dr_context *context,
                             struct dr_err *err);
 enum dr_code restore_survey(const struct dr_request *r, struct dr_store *store,

@@ -221,7 +221,7 @@ static enum dr_code open_step(struct restorer *x, const void *cursor, size_t cur
                                               .schema = dr_json_get_text(aim, "schema"),
                                               .table = dr_json_get_text(aim, "table")};
     undo->choice = &x->selection.choice;
-    undo->restore.fit = json_object_get(x->request->json, "options");
+    undo->restore.fit = restore_fit(x->request);
     undo->is_repeat_possible |= l->token > 1;
     return DR_OK;
 }

@@ -15,6 +15,7 @@
 #include "data/warning.h"
 #include "engine/rollback/effects.h"
 #include "engine/rollback/rollback.h"
+#include "store/restore_decision.h"
 
 constexpr size_t BLOCK_BYTES = 4096;
 
@@ -41,12 +42,13 @@ static enum dr_code preview(struct surveyor *v, enum dr_restore_mode mode, struc
     struct dr_rollback rollback = {.queue = v->job->context->queue,
                                    .context = v->job->context,
                                    .op = v->selection.source,
-                                   .fit = json_object_get(r->json, "options"),
+                                   .fit = (json_t *)restore_fit(r),
                                    .choice = &v->selection.choice};
     enum dr_error_source error_source = DR_AT_STORE;
     DR_AUTO(json) json_t *result = nullptr;
     dr_copy_text(rollback.op.store_url, sizeof rollback.op.store_url, r->store_url);
     DR_TRY(dr_rollback_preview(&rollback, mode, &result, &error_source, err));
+    dr_restore_list_decisions(json_object_get(result, "differences"), r->warnings);
     (void)json_object_del(result, "steps"); /* these count the whole source */
     (void)json_object_del(json_object_get(result, "items"), "done");
     DR_AUTO(free) char *text = dr_json_text_in_order(result);

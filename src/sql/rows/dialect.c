@@ -17,7 +17,7 @@ const struct sql_rows_catalog *sql_rows_catalog(enum dr_dialect dialect)
              mariadb_written_sql},
         [DR_SQL_POSTGRES] = {postgres_code_sql, postgres_changes_sql, postgres_written_sql},
         [DR_SQL_SQLITE] =
-            {"SELECT tbl_name, sql, sql, ?, ? FROM sqlite_schema WHERE type = 'trigger'"},
+            {"SELECT tbl_name, sql, sql, name, ?, ? FROM sqlite_schema WHERE type = 'trigger'"},
     };
     return &catalogs[dialect];
 }

@@ -92,7 +92,7 @@ bool sql_rows_only_adds(const struct sql_effects *e, const struct sql_effects *o
     return only_adds;
 }
 
-static bool makes_up_for(const struct sql_write *w, const struct sql_effects *purge)
+bool sql_rows_makes_up_for(const struct sql_write *w, const struct sql_effects *purge)
 {
     bool is_made_up =
         w->verb == SQL_UPDATES && sql_rows_sets(purge, w->table, w->column) != SQL_LEAVES;
@@ -111,7 +111,7 @@ bool sql_rows_has_counterpart(const struct sql_triggers *all, const struct sql_t
     bool has = false;
     for (size_t i = 0; !has && i < all->insert.count; i++) {
         const struct sql_write *w = &all->insert.at[i];
-        has = makes_up_for(w, &all->delete) &&
+        has = sql_rows_makes_up_for(w, &all->delete) &&
               !(t->table->has_deferrable_trigger && sql_rows_has_relative(t, w->table));
     }
     return has;

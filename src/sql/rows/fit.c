@@ -40,17 +40,6 @@ static bool follows_migrations(const struct fitting *f)
            !load->is_history && !load->is_rehearsal;
 }
 
-/* Adds a reason why no row of the table can come back. */
-static void add_obstacle(struct fitting *f, const char *reason)
-{
-    struct sql_target *t = f->target;
-    if (t->obstacle == nullptr) {
-        t->obstacle = reason;
-    } else {
-        t->obstacle = dr_sql_format(&f->run->x, "%s. Also, %s", t->obstacle, reason);
-    }
-}
-
 /* ---- the table ---- */
 
 /* The table that --rename-table names, or NULL. `name` is tried in the archived schema first, and
@@ -136,11 +125,12 @@ static void find_table(struct fitting *f, bool must_lock)
     }
     if (t->known == nullptr) {
         report_difference(f, (struct dr_difference){.kind = DR_TABLE_MISSING, .to = new_name});
-        add_obstacle(f,
-                     dr_sql_format(&f->run->x,
-                                   "table %s does not exist, or this login cannot see it; create "
-                                   "it, or name its successor with --rename-table %s=NEW",
-                                   t->shown, f->shape->table));
+        sql_rows_add_obstacle(
+            f->run, f->target,
+            dr_sql_format(&f->run->x,
+                          "table %s does not exist, or this login cannot see it; create "
+                          "it, or name its successor with --rename-table %s=NEW",
+                          t->shown, f->shape->table));
         return;
     }
     t->table = t->known->table;
@@ -150,7 +140,7 @@ static void find_table(struct fitting *f, bool must_lock)
     if (new_name == nullptr && follows_migrations(f) && !f->shape->is_elsewhere) {
         const char *doubt = sql_rows_trace_table(f->run, t);
         if (doubt != nullptr) {
-            add_obstacle(f, doubt);
+            sql_rows_add_obstacle(f->run, f->target, doubt);
         }
     }
 }
@@ -314,18 +304,21 @@ static void fit_dropped(struct fitting *f, const struct sql_pair *p)
         return;
     }
     if (p->is_replaced) {
-        add_obstacle(f,
-                     dr_sql_format(&f->run->x,
-                                   "the name %s belongs to another column now; leave the archived "
-                                   "one out with --drop-column %s, or say where it goes with "
-                                   "--rename-column %s=%s",
-                                   from->name, from->name, from->name, suggested));
+        sql_rows_add_obstacle(
+            f->run, f->target,
+            dr_sql_format(&f->run->x,
+                          "the name %s belongs to another column now; leave the archived "
+                          "one out with --drop-column %s, or say where it goes with "
+                          "--rename-column %s=%s",
+                          from->name, from->name, from->name, suggested));
     } else {
-        add_obstacle(f, dr_sql_format(&f->run->x,
-                                      "column %s no longer exists; leave it out with --drop-column "
-                                      "%s, or name its successor with --rename-column %s=%s",
-                                      from->name, from->name, from->name,
-                                      suggested != nullptr ? suggested : "NEW"));
+        sql_rows_add_obstacle(
+            f->run, f->target,
+            dr_sql_format(&f->run->x,
+                          "column %s no longer exists; leave it out with --drop-column "
+                          "%s, or name its successor with --rename-column %s=%s",
+                          from->name, from->name, from->name,
+                          suggested != nullptr ? suggested : "NEW"));
     }
 }
 
@@ -355,6 +348,8 @@ static void fit_pair(struct fitting *f, struct sql_pair *p)
     compare_types(f, p);
     if (p->is_written && follows_migrations(f)) {
         sql_rows_study_pair(f->run, f->target, p);
+        sql_rows_judge_replacement(f->run, f->target, p);
+        sql_rows_judge_type(f->run, f->target, f->run->load->restore, p);
     }
 }
 
@@ -433,10 +428,12 @@ static void fit_added(struct fitting *f, const struct dr_sql_column *c)
         t->fill[t->fill_count++] = (struct sql_fill){c, {.type = DR_V_NULL}};
     }
     if (!is_settled) {
-        add_obstacle(f, dr_sql_format(&f->run->x,
-                                      "the new column %s is NOT NULL and has no default; give it a "
-                                      "value with --fill-column %s=VALUE",
-                                      c->name, c->name));
+        sql_rows_add_obstacle(
+            f->run, f->target,
+            dr_sql_format(&f->run->x,
+                          "the new column %s is NOT NULL and has no default; give it a "
+                          "value with --fill-column %s=VALUE",
+                          c->name, c->name));
     }
 }
 
@@ -477,8 +474,10 @@ static void list_columns(struct fitting *f)
     }
     t->names = dr_sql_keep(&f->run->x, &names);
     if (t->obstacle == nullptr && (t->written.count == 0 || t->compared.count == 0)) {
-        add_obstacle(f, "the table has none of the archived columns; name their successors with "
-                        "--rename-column OLD=NEW");
+        sql_rows_add_obstacle(
+            f->run, f->target,
+            "the table has none of the archived columns; name their successors with "
+            "--rename-column OLD=NEW");
     }
 }
 

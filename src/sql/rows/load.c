@@ -60,7 +60,16 @@ static struct trigger_facts gather_trigger_facts(struct sql_run *r)
     return facts;
 }
 
-/* Sets t->fires, and adds the triggers that will fire to the restore's differences. */
+/* Whether the rows return to the application's own table, for good or in a dry run. */
+static bool is_returning(const struct sql_run *r, const struct sql_target *t)
+{
+    const struct dr_sql_load *load = r->load;
+    return r->is_writing && load->restore != nullptr && !load->is_history && !load->is_rehearsal &&
+           t->table != nullptr && !t->part->shape->is_elsewhere;
+}
+
+/* Sets t->fires, and adds the triggers that will fire to the restore's differences. They may become
+ * an obstacle. */
 static void report_firing(struct sql_run *r, struct sql_target *t, bool mutes)
 {
     const char *firing = t->table->triggers;
@@ -72,6 +81,9 @@ static void report_firing(struct sql_run *r, struct sql_target *t, bool mutes)
         const struct dr_difference d = {
             .kind = DR_TABLE_TRIGGERS, .table = t->shown, .to = firing, .is_settled = true};
         r->x.rc = dr_restore_differ(r->load->restore, &d, &r->err);
+    }
+    if (t->fires && is_returning(r, t)) {
+        sql_rows_judge_triggers(r, t, firing);
     }
 }
 
@@ -90,7 +102,7 @@ static bool decide_triggers(struct sql_run *r)
         can_mute = sql_rows_can_mute(r);
     }
     const bool mutes = can_mute && !facts.has_counterpart;
-    const bool may_disable = !can_mute && may_be_off && r->is_writing;
+    const bool may_disable = !mutes && may_be_off && r->is_writing;
     r->fires_by_choice = can_mute && facts.has_counterpart;
 
     for (struct sql_target *t = r->target; is_target(r, t); t++) {
@@ -117,11 +129,22 @@ static void fit_targets(struct sql_run *r, bool must_lock)
         t->part = &r->load->part[t - r->target];
         dr_sql_clear_mentions(t->part, r->load->restore);
         sql_rows_fit(r, t, must_lock);
+        if (t->obstacle == nullptr && is_returning(r, t)) {
+            sql_rows_judge_sequences(r, t);
+        }
         if (!r->is_writing && t->compared.count > 0) { /* the columns that are left will do */
             t->obstacle = nullptr;
             t->has_dropped = false;
         }
     }
+}
+
+static enum dr_reject_cause cause_of_obstacle(const struct sql_target *t)
+{
+    if (t->table == nullptr) {
+        return DR_REJECT_TABLE_MISSING;
+    }
+    return t->is_refused ? DR_REJECT_REFUSED : DR_REJECT_COLUMNS_CHANGED;
 }
 
 /* Sets t->item. A row that has an outcome keeps it, and an obstacle rejects all others. */
@@ -137,9 +160,7 @@ static void make_items(struct sql_run *r, struct sql_target *t)
             item->state = row->outcome == DR_ROW_REJECTED ? SQL_REJECTED : SQL_SAME;
             item->cause = row->reject.cause;
         } else if (t->obstacle != nullptr) {
-            const enum dr_reject_cause cause =
-                t->table == nullptr ? DR_REJECT_TABLE_MISSING : DR_REJECT_COLUMNS_CHANGED;
-            sql_rows_reject(item, cause, t->obstacle);
+            sql_rows_reject(item, cause_of_obstacle(t), t->obstacle);
         }
     }
 }
@@ -310,8 +331,9 @@ static const char *show_differences(const struct sql_run *r, const struct sql_it
 /* Triggers that could be off must not keep a row out. */
 static bool deserves_muted_try(const struct sql_run *r, const struct sql_item *item)
 {
-    return r->fires_by_choice && item->row->outcome == DR_ROW_PENDING &&
-           item->state == SQL_REJECTED && item->cause != DR_REJECT_KEY_TAKEN;
+    return r->fires_by_choice && item->target->obstacle == nullptr &&
+           item->row->outcome == DR_ROW_PENDING && item->state == SQL_REJECTED &&
+           item->cause != DR_REJECT_KEY_TAKEN;
 }
 
 static bool needs_muted_try(const struct sql_run *r, const struct sql_target *t)

@@ -43,6 +43,9 @@ static bool fit_column(struct masking *m, uint32_t pair, bool is_key)
         d.to = p->to->type;
         differ(m, d);
     }
+    if (m->is_undo && m->batch->range->restore != nullptr) {
+        sql_rows_judge_type(&m->run, &m->target, m->batch->range->restore, p);
+    }
     if (strcmp(p->to->name, name) != 0) {
         differ(m,
                (struct dr_difference){DR_COLUMN_RENAMED, nullptr, name, name, p->to->name, true});

@@ -339,14 +339,6 @@ static const char *advise_zone(struct sql_run *r)
 void sql_rows_study_pair(struct sql_run *r, const struct sql_target *t, struct sql_pair *p)
 {
     const char *name = p->from->name;
-    if (p->is_replaced && !p->from->is_generated &&
-        dr_fit_column_name(&t->location, name) == nullptr) {
-        warn(r, t, name,
-             dr_sql_format(&r->x,
-                           "was replaced by a new column of that name, which gets the archived "
-                           "values; if the migration did not copy them, give --drop-column %s",
-                           name));
-    }
     if (p->from->labels != nullptr && p->to->labels != nullptr && sql_rows_is_same_table(t)) {
         sql_rows_bind(r, postgres_reused_labels_sql, SQL_TEXTS(p->from->labels));
         dr_sql_send(&r->x, take_label, &(struct labelling){r, t, p});

@@ -126,7 +126,7 @@ bool sql_rows_may_disable(struct sql_run *r, struct sql_target *t, enum dr_sql_e
     return t->switches.count > 0;
 }
 
-static bool is_chosen(const struct sql_target *t, size_t i)
+static bool is_chosen(struct sql_run *r, const struct sql_target *t, size_t i)
 {
     const struct dr_sql_cell *row = t->switches.at[i];
     if (is_ours(t->table, row[SWITCH_NAME].text)) {
@@ -134,7 +134,8 @@ static bool is_chosen(const struct sql_target *t, size_t i)
     }
     switch (t->disabled) {
     case SQL_DISABLE_NON_WRITERS:
-        return row[SWITCH_WRITES].number == 0;
+        return row[SWITCH_WRITES].number == 0 ||
+               sql_rows_is_unmirrored(r, t, row[SWITCH_NAME].text);
     case SQL_DISABLE_RAISERS:
         return row[SWITCH_RAISES].number == 1;
     case SQL_DISABLE_ALL:
@@ -149,7 +150,7 @@ const char *sql_rows_name_firing(struct sql_run *r, const struct sql_target *t)
     dr_str_add(&names, dr_or_empty(t->table->firm_triggers));
     for (size_t i = 0; i < t->switches.count; i++) {
         const char *name = dr_sql_cell(&t->switches, i, SWITCH_NAME);
-        if (!is_chosen(t, i) && !is_ours(t->table, name) &&
+        if (!is_chosen(r, t, i) && !is_ours(t->table, name) &&
             !dr_sql_has_name(dr_str_text(&names), name)) {
             dr_str_addf(&names, "%s%s", names.len > 0 ? ", " : "", name);
         }
@@ -183,7 +184,7 @@ void sql_rows_switch_triggers(struct sql_run *r, const struct sql_target *t, boo
     }
     for (size_t i = 0; i < switches->count; i++) {
         const char *name = dr_sql_cell(switches, i, SWITCH_NAME);
-        if (is_chosen(t, i)) {
+        if (is_chosen(r, t, i)) {
             dr_sql_run(&r->x, "ALTER TABLE ONLY %s %s %s %s",
                        dr_sql_cell(switches, i, SWITCH_TABLE), is_on ? "ENABLE" : "DISABLE",
                        dr_sql_cell(switches, i, SWITCH_KIND), dr_sql_name(&r->x, name));
@@ -251,6 +252,18 @@ struct dr_sql_remedy sql_rows_find_remedy(struct sql_run *r, const struct dr_sql
     return (struct dr_sql_remedy){
         .text = dr_sql_format(
             &r->x, "change the trigger (%s), or drop it for the time of a rollback", names)};
+}
+
+const char *sql_rows_advise_against(struct sql_run *r, const struct sql_target *t)
+{
+    const struct dr_sql_rows switches = read_switches(r, t->table, DR_SQL_ON_INSERT);
+    if (owns_all(&switches) && !r->load->disables_triggers && !t->needs_triggers) {
+        return "add --undo-without-triggers, which makes other writers wait for each batch";
+    }
+    if (switches.count > 0 && !owns_all(&switches) && !r->fires_by_choice && !t->needs_triggers) {
+        return dr_sql_format(&r->x, "run %s", name_grant(r, t->table, DR_SQL_ON_INSERT, &switches));
+    }
+    return "drop those triggers until the rows are back";
 }
 
 void sql_rows_add_remedies(struct sql_run *r, struct sql_list items, enum dr_sql_event event)

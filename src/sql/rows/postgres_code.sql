@@ -11,7 +11,7 @@ SELECT (CASE WHEN tgrelid IN (TABLE tree) THEN t.relname ELSE c.relname END)::te
 FROM t, pg_trigger JOIN pg_class c ON c.oid = tgrelid JOIN pg_proc f ON f.oid = tgfoid JOIN pg_language l ON l.oid = prolang
 WHERE NOT tgisinternal AND tgname <> 'drover_mark' AND tgenabled IN ('O', 'A') AND (tgrelid IN (TABLE tree) OR c.relname <> t.relname AND NOT c.relispartition)
 UNION
-SELECT relname::text, CASE ev_type WHEN '2' THEN 'update' WHEN '3' THEN 'insert' ELSE 'delete' END, pg_get_ruledef(r.oid), NULL
+SELECT relname::text, CASE ev_type WHEN '2' THEN 'update' WHEN '3' THEN 'insert' ELSE 'delete' END, pg_get_ruledef(r.oid), rulename
 FROM pg_rewrite r JOIN pg_class c ON c.oid = ev_class WHERE ev_type <> '1'
 UNION
 SELECT proname::text, CASE WHEN reltype = ANY (proargtypes) THEN 'routine before' ELSE 'routine' END,

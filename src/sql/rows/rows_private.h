@@ -64,7 +64,11 @@ struct sql_fill {
 struct sql_known;
 
 /* Which of a table's triggers its owner disables. The others keep counters and derived values. */
-enum sql_disabled { SQL_DISABLE_ALL, SQL_DISABLE_NON_WRITERS, SQL_DISABLE_RAISERS };
+enum sql_disabled {
+    SQL_DISABLE_ALL,
+    SQL_DISABLE_NON_WRITERS, /* and the unmirrored ones */
+    SQL_DISABLE_RAISERS
+};
 
 /* An archived part, mapped to today's table. */
 struct sql_target {
@@ -81,6 +85,7 @@ struct sql_target {
     struct dr_sql_columns key, compared, written; /* indexes of pairs */
     const char *names;                            /* of the written and the filled columns */
     const char *obstacle;                         /* the reason why no row can come back */
+    bool is_refused;                              /* that is not a change of the table's shape */
     bool is_key_enforced;
     bool may_collide;    /* different archived rows may now be equal, key and all */
     bool has_dropped;    /* archived values are left out */
@@ -300,13 +305,21 @@ struct sql_effects {
     bool is_unclear;     /* some code is hidden, or builds its statements */
     bool is_conditional; /* some code with an UPDATE has IF, WHEN or AND */
     bool draws_numbers;  /* from a sequence */
+    bool notifies;       /* the application, by NOTIFY */
     const char *outside; /* what they run that may act outside the transaction, or NULL */
     /* The code of BEFORE triggers, which have many ways to set a value. If unclear, all code. */
     const char *words;
 };
 
+struct sql_trigger {
+    const char *name;
+    struct sql_effects effects;
+};
+
 struct sql_triggers {
     struct sql_effects insert, update, delete;
+    struct sql_trigger *inserter; /* each of the table's INSERT triggers by itself */
+    size_t inserter_count;
     struct sql_effects any; /* of an INSERT into any table */
     bool is_read, is_any_read;
 };
@@ -334,6 +347,8 @@ bool sql_rows_derives_from_overwritten(const struct sql_effects *e, const char *
 /* Whether they cannot have moved the application's data into `child` for a new row of `t`. */
 bool sql_rows_only_adds(const struct sql_effects *e, const struct sql_effects *opposite,
                         const struct dr_sql_table *t, const char *child);
+/* Whether a write of an INSERT trigger makes up for what the DELETE triggers do. */
+bool sql_rows_makes_up_for(const struct sql_write *w, const struct sql_effects *purge);
 /* Whether the INSERT triggers write what the DELETE triggers delete or update, times aside. */
 bool sql_rows_has_counterpart(const struct sql_triggers *all, const struct sql_target *t);
 /* Reports what the triggers of a purge and of its undo write, but for the new row of `table`. */
@@ -401,6 +416,8 @@ void sql_rows_warn_of_retry(struct sql_run *r, const struct sql_target *t);
 void sql_rows_switch_triggers(struct sql_run *r, const struct sql_target *t, bool is_on);
 struct dr_sql_remedy sql_rows_find_remedy(struct sql_run *r, const struct dr_sql_table *t,
                                           enum dr_sql_event event, bool is_disabling);
+/* How to keep the INSERT triggers that are about to fire from doing so. */
+const char *sql_rows_advise_against(struct sql_run *r, const struct sql_target *t);
 /* Adds the remedy to the reasons of those items of one target that a trigger has kept out. */
 void sql_rows_add_remedies(struct sql_run *r, struct sql_list items, enum dr_sql_event event);
 
@@ -443,6 +460,26 @@ const struct dr_sql_table *sql_rows_find_table(struct sql_run *r, const char *sc
 bool sql_rows_is_open(const struct sql_target *t, const struct dr_sql_column *c);
 /* The index of the pair that leads to the column, or -1. */
 int sql_rows_pair_of(const struct sql_target *t, const struct dr_sql_column *c);
+
+/* ---- decide.c ---- */
+
+/* Adds a reason why no row of the table can come back. */
+void sql_rows_add_obstacle(struct sql_run *r, struct sql_target *t, const char *reason);
+/* Unless the restore has recorded this decision about the table or its `column`, adds it to the
+ * differences and to the target's obstacle. */
+void sql_rows_require_decision(struct sql_run *r, struct sql_target *t,
+                               const struct dr_restore *restore, const char *topic,
+                               const char *column, const char *text);
+/* Each of these three may require one. `firing` names the INSERT triggers that will run. */
+void sql_rows_judge_type(struct sql_run *r, struct sql_target *t, const struct dr_restore *restore,
+                         const struct sql_pair *p);
+void sql_rows_judge_replacement(struct sql_run *r, struct sql_target *t, const struct sql_pair *p);
+void sql_rows_judge_triggers(struct sql_run *r, struct sql_target *t, const char *firing);
+/* Whether an INSERT trigger would repeat its work, and makes up for nothing that the purge did. */
+bool sql_rows_is_unmirrored(struct sql_run *r, const struct sql_target *t, const char *trigger);
+/* sequence.c: requires one if a sequence might give out the ids of the part's rows again, because
+ * this login cannot move it. */
+void sql_rows_judge_sequences(struct sql_run *r, struct sql_target *t);
 
 /* ---- migration.c ---- */
 

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include <text/sql/rows/postgres_sequence.sql.h>
+#include <text/sql/rows/postgres_sequence_grant.sql.h>
 
 #include "sql/rows/rows_private.h"
 
@@ -85,12 +86,67 @@ static void advance(struct sql_run *r, const struct sql_target *t, uint32_t pair
     }
 }
 
+static bool has_counter(const struct dr_sql_column *c)
+{
+    const char *sql = c->default_sql;
+    return sql != nullptr && (strcmp(sql, "DEFAULT") == 0 || fnmatch("nextval(*)", sql, 0) == 0);
+}
+
 void sql_rows_advance_sequences(struct sql_run *r, const struct sql_target *t)
 {
     for (uint32_t k = 0; r->x.dialect != DR_SQL_SQLITE && k < t->written.count; k++) {
-        const char *sql = t->pair[t->written.at[k]].to->default_sql;
-        if (sql != nullptr && (strcmp(sql, "DEFAULT") == 0 || fnmatch("nextval(*)", sql, 0) == 0)) {
+        if (has_counter(t->pair[t->written.at[k]].to)) {
             advance(r, t, t->written.at[k]);
         }
+    }
+}
+
+/* ---- before the write ---- */
+
+/* 0 if no row that is still to be written has a positive id. */
+static int64_t find_highest_due(const struct sql_target *t, uint32_t pair)
+{
+    const int64_t top = highest_id(t->pair[pair].to);
+    int64_t high = 0;
+    for (size_t i = 0; i < t->part->row_count; i++) {
+        const struct dr_sql_row *row = &t->part->row[i];
+        int64_t id = 0;
+        if (row->outcome == DR_ROW_PENDING && row->value != nullptr &&
+            sql_rows_read_integer(&row->value[pair], &id) && id <= top && id > high) {
+            high = id;
+        }
+    }
+    return high;
+}
+
+/* A login that may not read the sequence cannot tell whether it was reset. A later id in the table
+ * shows that the restored ones make nothing worse. Returns the GRANT that is missing, or NULL.
+ * MariaDB lets no login insert into a table unless it may use its sequences. */
+static const char *find_missing_grant(struct sql_run *r, const struct sql_target *t,
+                                      const struct dr_sql_column *c, int64_t id)
+{
+    dr_str_addf(&r->x.text,
+                "WITH beyond AS (SELECT NOT EXISTS (SELECT FROM %s WHERE %s%s >= %" PRId64 ")),",
+                t->from, c->quoted, c->logical == DR_LOGICAL_TEXT ? "::numeric" : "", id);
+    return sql_rows_ask(r, postgres_sequence_grant_sql,
+                        SQL_TEXTS(t->table->quoted, c->name, dr_sql_format(&r->x, "%" PRId64, id)));
+}
+
+void sql_rows_judge_sequences(struct sql_run *r, struct sql_target *t)
+{
+    for (uint32_t k = 0; r->x.is_pg && k < t->written.count; k++) {
+        const struct sql_pair *p = &t->pair[t->written.at[k]];
+        const int64_t id = has_counter(p->to) ? find_highest_due(t, t->written.at[k]) : 0;
+        const char *grant = id > 0 ? find_missing_grant(r, t, p->to, id) : nullptr;
+        if (grant == nullptr) {
+            continue;
+        }
+        sql_rows_require_decision(
+            r, t, r->load->restore, "unmoved-sequence", p->from->name,
+            dr_sql_format(&r->x,
+                          "this login cannot move the sequence of %s past the restored ids. If it "
+                          "was reset, the application's inserts will fail. Instead, run %s",
+                          p->to->name, grant));
+        t->is_refused = t->obstacle != nullptr;
     }
 }

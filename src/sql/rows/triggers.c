@@ -15,7 +15,8 @@ constexpr int ON_CALL = 1; /* beside enum dr_sql_event */
 /* A trigger with the name of its table, or a routine. */
 struct piece {
     const char *name;
-    const char *code; /* "" if it is hidden */
+    const char *code;    /* "" if it is hidden */
+    const char *trigger; /* its own name; "" for a routine */
     unsigned events;
     bool is_before, is_reached, is_read;
 };
@@ -26,6 +27,7 @@ struct reader {
     struct piece *piece;
     size_t count, room;
     struct sql_effects *effects;
+    const struct piece *only;  /* the one trigger to start from, or NULL for all of the event */
     struct dr_str before, all; /* code without single quotes */
 };
 
@@ -39,12 +41,14 @@ static const char *keep(struct reader *x, const char *from, const char *upto)
     return dr_arena_printf(x->arena, "%.*s", (int)(upto - from), from);
 }
 
-/* Takes a name, the words that say when the code runs, and the code. */
+/* Takes a name, the words that say when the code runs, the code, and a trigger's own name. */
 static enum dr_code take_piece(void *arg, const struct dr_value *v, uint32_t count,
                                struct dr_err *err)
 {
     struct reader *x = arg;
-    struct piece p = {.name = sql_rows_text(x->run, &v[0]), .code = sql_rows_text(x->run, &v[2])};
+    struct piece p = {.name = sql_rows_text(x->run, &v[0]),
+                      .code = sql_rows_text(x->run, &v[2]),
+                      .trigger = sql_rows_text(x->run, &v[3])};
     struct dr_sql_token t = {sql_rows_text(x->run, &v[1]), 0};
     while ((t = next(x, t)).len > 0 && !dr_sql_token_is(t, "on")) {
         p.events |= dr_sql_token_is(t, "insert")   ? DR_SQL_ON_INSERT
@@ -207,6 +211,8 @@ static void read_piece(struct reader *x, struct piece *p, bool is_own)
     (void)reach(x, code, ON_CALL);
     read_code(x, p, code);
     x->effects->draws_numbers |= dr_sql_scan_find(dialect, code, "nextval next") != nullptr;
+    x->effects->notifies |= dr_sql_scan_find(dialect, code, "notify pg_notify") != nullptr &&
+                            dialect == DR_SQL_POSTGRES;
     if (x->effects->outside == nullptr) {
         x->effects->outside = find_outside(x, code);
     }
@@ -226,7 +232,7 @@ static void read_event(struct reader *x, const char *table, unsigned events, str
         x->piece[i].is_reached = x->piece[i].is_read = false;
     }
     for (size_t i = 0; i < x->count; i++) {
-        if ((x->piece[i].events & events) != 0 &&
+        if ((x->piece[i].events & events) != 0 && (x->only == nullptr || x->only == &x->piece[i]) &&
             (table == nullptr || strcasecmp(x->piece[i].name, table) == 0)) {
             read_piece(x, &x->piece[i], true);
         }
@@ -242,6 +248,25 @@ static void read_event(struct reader *x, const char *table, unsigned events, str
     const char *all = dr_sql_keep(&x->run->x, &x->all);
     const char *words = table == nullptr ? "" : e->is_unclear ? all : before;
     e->words = keep(x, words, strchr(words, '\0'));
+}
+
+static void read_inserters(struct reader *x, const char *table, struct sql_triggers *out)
+{
+    size_t room = 0;
+    out->inserter = nullptr;
+    out->inserter_count = 0;
+    for (size_t i = 0; i < x->count; i++) {
+        const struct piece *p = &x->piece[i];
+        if ((p->events & DR_SQL_ON_INSERT) == 0 || strcasecmp(p->name, table) != 0) {
+            continue;
+        }
+        DR_ARRAY_GROW_IN(x->arena, out->inserter, out->inserter_count, room);
+        struct sql_trigger *g = &out->inserter[out->inserter_count++];
+        g->name = dr_arena_strdup(x->arena, p->trigger);
+        x->only = p;
+        read_event(x, table, DR_SQL_ON_INSERT, &g->effects);
+    }
+    x->only = nullptr;
 }
 
 static void find_pieces(struct reader *x, const struct dr_sql_table *t)
@@ -261,6 +286,7 @@ const struct sql_triggers *sql_rows_read_triggers(struct sql_run *r, struct sql_
         read_event(&x, t->listed_name, DR_SQL_ON_INSERT, &k->triggers.insert);
         read_event(&x, t->listed_name, DR_SQL_ON_UPDATE, &k->triggers.update);
         read_event(&x, t->listed_name, DR_SQL_ON_DELETE, &k->triggers.delete);
+        read_inserters(&x, t->listed_name, &k->triggers);
         k->triggers.is_read = sql_rows_ok(r);
     }
     return &k->triggers;

@@ -68,7 +68,7 @@ def the_search_finds_the_values_of_a_plain_operation(db):
     shop = Shop(db, has_key=False)
     shop.purge("--order-by", "id")
     shop.take_key()
-    shop.vault.run("rollback", 1, "--yes")
+    shop.vault.run("rollback", 1, "--yes", code=BLOCKED)
     assert {"manifest.json", "step-1.dra", "conflicts.jsonl", "queue.db"} <= set(shop.vault.leaks()), shop.vault.leaks()
     assert not (shop.folder / "key").exists() and not shop.vault.json("archive", "list")[0]["encrypted"]
     assert json.loads(shop.vault.run("archive", "conflicts", 1).stdout)["key"] == {"id": f"{MARK}1"}
@@ -214,7 +214,7 @@ def commands_without_the_key_say_so_and_change_nothing(db):
     vault.run("run", 1)
     assert warnings_of(vault, *other) == {"locked_archives"} and not warnings_of(vault)
     shop.take_key()
-    vault.run("rollback", 1, "--yes")
+    vault.run("rollback", 1, "--yes", code=BLOCKED)
     assert vault.json("report", 1, *other)["conflict_list"]["first"][0]["key"] is None
     vault.run("archive", "expire", 1, "--yes", *other)
     assert not shop.folder.exists()

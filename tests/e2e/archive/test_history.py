@@ -18,8 +18,8 @@ import urllib.request
 
 import paths  # noqa: F401
 from sql_site import open_site
-from harness import (DROVER, INPUT, KILLED, NOT_FOUND, REFUSED, USAGE, ask, ask_json, case, run_cases, run_command,
-                     run_drover, serving, until)
+from harness import (BLOCKED, DROVER, INPUT, KILLED, NOT_FOUND, REFUSED, USAGE, ask, ask_json, case, run_cases,
+                     run_command, run_drover, serving, until)
 
 DAY_MS = 86_400_000
 
@@ -236,8 +236,8 @@ def find_says_back_for_the_rows_that_the_database_has_again(db):
     run(db, "restore", 2, "--key", logs[3], "--key", logs[5], "-y")
     run(db, "restore", 1, "--key", users[1], "--key", users[3], "-y")
     check(None, "copied", "failed")
-    run(db, "rollback", 1, "-y")
-    run(db, "rollback", 2, "-y")
+    run(db, "rollback", 1, "-y", code=BLOCKED)
+    run(db, "rollback", 2, "-y", code=BLOCKED)
     check("failed")
     find = ("archive", "find", "--table", "logs", f"id={logs[4]}")
     [hit] = answer(db, *find)["found"]

@@ -23,7 +23,7 @@ from daemons_site import HERE, Machine, Site
 from secrecy import MARK, Vault
 import harness
 from s3_client import why_no_bucket
-from harness import DROVER, INNODB, REFUSED, run_cases, skip_suite_if, until
+from harness import BLOCKED, DROVER, INNODB, REFUSED, run_cases, skip_suite_if, until
 
 POOL = "pgbouncer-transaction"
 ROWS, HALF = 800, "id % 2 = 0"
@@ -204,7 +204,7 @@ def what_is_shared(site):
     stranger = Machine(site)
     assert stranger.drover("report", first.id)["certificate"]["verified"]
     site.shop.sql(f"INSERT INTO {second.name} VALUES (2, 'taken');")
-    assert stranger.drover("rollback", second.id, "--yes")["items"]["conflicts"] == 1
+    assert stranger.drover("rollback", second.id, "--yes", code=BLOCKED)["items"]["conflicts"] == 1
     stranger.destroy()
     assert [line["key"] for line in Machine(site).drover("report", second.id)["conflict_list"]["first"]] == [{"id": 2}]
 
@@ -351,7 +351,7 @@ def state_and_bucket_show_no_value_of_a_row(site):
     assert Machine(site).drover("key", "rotate")["resealed"] == 1
     site.shop.sql(f"INSERT INTO marked VALUES ('{MARK}11', 0);")
     machine = Machine(site)
-    assert machine.drover("rollback", 1, "--yes")["items"]["undone"] == 49
+    assert machine.drover("rollback", 1, "--yes", code=BLOCKED)["items"]["undone"] == 49
     assert machine.drover("archive", "conflicts", 1)["key"] == {"id": f"{MARK}11"}
     shutil.copytree(machine.folder, copies.data)
     subprocess.run(["pg_dump", "-h127.0.0.1", f"-p{site.state.port}", "-Upostgres", "-ndrover_state", "-f",

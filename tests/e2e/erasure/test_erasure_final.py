@@ -245,7 +245,7 @@ def a_repeated_rollback_undoes_neither_an_erasure_nor_a_later_purge(site):
     marked = shop.marked()
     shop.purge("letters", "year > 0")
     purged = shop.contents()
-    assert shop.json("rollback", erasure, "--yes")["items"]["conflicts"] > 0 and shop.contents() == purged
+    assert shop.json("rollback", erasure, "--yes", code=BLOCKED)["items"]["conflicts"] > 0 and shop.contents() == purged
     assert shop.marked() != marked
     assert shop.json("rollback", erasure, "--undo-later", "--dry-run")["items"]["conflicts"] == 0
     shop.json("rollback", erasure, "--undo-later", "--yes")

@@ -10,7 +10,7 @@ import paths  # noqa: F401
 from erasure_people import (CREATED_AT, DAN, FAMILY, ORDERS, editing_map, erase, erase_finally, is_verified, open_shop,
                             purge, roll_back)
 from erasure_shop import forum, ids, open_site, part_with
-from harness import KILLED, REFUSED, case, run_cases, until
+from harness import BLOCKED, KILLED, REFUSED, case, run_cases, until
 
 NEW_ADDRESS = "UPDATE users SET email = 'new@x' WHERE id = 3;"
 
@@ -83,7 +83,7 @@ def a_row_that_found_its_key_taken_is_not_its_successors(site):
         shop = open_shop(site)
         op = shop.purge("users", "id > 1", "--with-children")
         shop.db.sql(DAN)
-        shop.json(way, op, "--yes")
+        shop.json(way, op, "--yes", code=BLOCKED if way == "rollback" else 0)
         erase(shop, "email=dan@x")
         assert (roll_back(shop, op), readable_users(shop, op)) == ([0], 2), way
 
@@ -471,7 +471,7 @@ def a_rollback_lists_a_mention_whose_row_went_with_its_owner(site):
     shop = forum(site, "INSERT INTO posts VALUES (1, 2, 1, 'by Bob'), (2, 1, NULL, 'by Ann');")
     ann = erase(shop, "email=ann@x")
     erase_finally(shop, "email=bob@x")
-    assert shop.json("rollback", ann, "--yes")["items"]["conflicts"] == 1
+    assert shop.json("rollback", ann, "--yes", code=BLOCKED)["items"]["conflicts"] == 1
     assert (ids(shop, "users"), ids(shop, "posts")) == ([1], [2])
 
 

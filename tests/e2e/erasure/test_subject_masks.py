@@ -8,7 +8,7 @@ import pathlib
 import sys
 
 import paths  # noqa: F401
-from harness import ALL, INPUT, KILLED, REFUSED, case, run_cases
+from harness import ALL, BLOCKED, INPUT, KILLED, REFUSED, case, run_cases
 from sql_site import Site
 from subject_maps import review
 
@@ -89,7 +89,7 @@ def a_rollback_keeps_later_changes_of_other_keys(s):
     profile = json.loads(s.of_ann("profile"))
     assert profile["phone"].startswith("masked-") and profile["home"]["zip"].startswith("masked-")
     s.sql(f"UPDATE users SET profile = '{json.dumps({**profile, 'n': 2})}', deleted_at = '2022-02-02' WHERE id = 7;")
-    s.drover("rollback", "1", "--yes")
+    s.drover("rollback", "1", "--yes", code=BLOCKED)
     assert s.items()["conflicts"] == 1
     assert json.loads(s.of_ann("profile")) == {**json.loads(PROFILE), "n": 2}
     assert s.of_ann("deleted_at").startswith("2022")

@@ -137,8 +137,8 @@ def a_rollback_gives_a_strangers_document_nothing(shop):
     before = shop.dump()
     shop.run(*erase(4))
     shop.documents.insert("shop", "carts", [{"_id": cart["_id"], "owner": {"id": 44}}])
-    foreseen = shop.json("rollback", "1", "--dry-run")["items"]
-    items = shop.json("rollback", "1", "--yes")["items"]
+    foreseen = shop.json("rollback", "1", "--dry-run", code=BLOCKED)["items"]
+    items = shop.json("rollback", "1", "--yes", code=BLOCKED)["items"]
     assert items["conflicts"] == foreseen["conflicts"] == 3 and items["undone"] == foreseen["undone"], (items, foreseen)
     missing = sorted(set(before) - set(shop.dump()))
     assert [line.split()[0] for line in missing] == ["carts", "redis", "shipments"], missing

@@ -175,7 +175,7 @@ def a_rollback_links_nothing_to_a_strangers_row(s):
 
     # Strangers have the keys of a hut and a lease.
     s.sql("INSERT INTO huts VALUES (1, 'stranger'); INSERT INTO leases VALUES (1, 'stranger');")
-    assert s.roll_back_as_foreseen() == [6, 5, 0, 0]
+    assert s.roll_back_as_foreseen(code=BLOCKED) == [6, 5, 0, 0]
     assert s.rows("nights", "hut = 1") == s.rows("rents", "lease = 1") == []
     assert "5 items" in json.loads(s.drover("subject", "list", "--json"))["erasures"][0]["caveat"]
     assert "5 items" in s.drover("subject", "finalize", "1", code=REFUSED)
@@ -183,7 +183,7 @@ def a_rollback_links_nothing_to_a_strangers_row(s):
     # The keys are free again, but a stranger has the street of the hut.
     s.sql("DELETE FROM leases WHERE id = 1;")
     s.sql("UPDATE huts SET id = 3, street = 'one' WHERE id = 1;")
-    assert s.roll_back_as_foreseen() == [9, 2, 0, 0]
+    assert s.roll_back_as_foreseen(code=BLOCKED) == [9, 2, 0, 0]
 
     # Nothing is in the way.
     s.sql("DELETE FROM huts WHERE id <> 2;")
@@ -227,18 +227,18 @@ def erase_a_baker(s):
 
 @case("sqlite", "postgres", "mariadb", long=ALL)
 def a_rollback_gives_a_stranger_nothing_by_any_kind_of_link(s):
-    for change, remedy, code in (
-            ("INSERT INTO loaves VALUES (1, 2, 'new');", "DELETE FROM loaves WHERE baker = 2;", 0),
-            ("INSERT INTO loaves VALUES (3, 2, 'one');", "DELETE FROM loaves WHERE baker = 2;", 0),
-            ("ALTER TABLE loaves RENAME TO breads;", "ALTER TABLE breads RENAME TO loaves;", BLOCKED)):
+    for change, remedy, is_gone in (
+            ("INSERT INTO loaves VALUES (1, 2, 'new');", "DELETE FROM loaves WHERE baker = 2;", False),
+            ("INSERT INTO loaves VALUES (3, 2, 'one');", "DELETE FROM loaves WHERE baker = 2;", False),
+            ("ALTER TABLE loaves RENAME TO breads;", "ALTER TABLE breads RENAME TO loaves;", True)):
         start_over(s)
         before = erase_a_baker(s)
         s.sql(change)
         for _ in range(2):
-            counts = s.roll_back_as_foreseen(code)
-            assert counts == ([1, 0, 12, 0] if code else [7, 6, 0, 0]), counts
+            counts = s.roll_back_as_foreseen(BLOCKED)
+            assert counts == ([1, 0, 12, 0] if is_gone else [7, 6, 0, 0]), counts
             for table, column in LOAF_LINKS.items():
-                assert s.rows(table, f"{column} IS NOT NULL", columns="id") == ([] if code else ["2"]), table
+                assert s.rows(table, f"{column} IS NOT NULL", columns="id") == ([] if is_gone else ["2"]), table
         s.sql(remedy)
         assert s.roll_back_as_foreseen() == [13, 0, 0, 0]
         assert [s.rows(table) for table in ("loaves", *LOAF_LINKS)] == before
@@ -301,10 +301,10 @@ def a_second_rollback_knows_the_rows_that_came_back_and_have_changed(s):
       stubs: {store: db, find: {lift: lifts.id}}""", "[email]")
     s.subject("erase", "email=a@x", "--yes")
     s.sql("INSERT INTO stubs VALUES (1, 'x'), (2, 'x');")
-    assert s.roll_back_as_foreseen() == [3, 2, 0, 0]
+    assert s.roll_back_as_foreseen(code=BLOCKED) == [3, 2, 0, 0]
     s.sql("""UPDATE skiers SET logins = 1; UPDATE lifts SET rides = 1; DELETE FROM stubs;
         DELETE FROM lifts WHERE id = 'b'; INSERT INTO lifts VALUES ('b', 2, 0);""")
-    assert s.roll_back_as_foreseen() == [1, 4, 0, 0]
+    assert s.roll_back_as_foreseen(code=BLOCKED) == [1, 4, 0, 0]
     assert s.rows("stubs", columns="lift") == ["a"]
 
 

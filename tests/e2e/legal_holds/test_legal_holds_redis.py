@@ -57,7 +57,7 @@ def a_rollback_overwrites_no_held_key(site):
     site.purge(server.url, overwrite=True)
     server("SET", keys[1], 2)
     hold(site, "metric", server.url, "--key", keys[1])
-    assert site.rollback() == (2, 1, 0)
+    assert site.rollback(code=BLOCKED) == (2, 1, 0)
     assert [server("GET", key) for key in keys] == [b"1", b"2", b"1"]
     site.run("legal-hold", "release", "metric", "--note", "settled")
     site.rollback()

@@ -37,10 +37,10 @@ def listed_holds(s):
     return {hold: count for (_, hold), count in listed(s).items()}
 
 
-def release_and_repeat(s, *holds):
+def release_and_repeat(s, *holds, code=0):
     for name in holds:
         s.drover("legal-hold", "release", name)
-    return s.json("rollback", "1", "--yes")["items"]["conflicts"]
+    return s.json("rollback", "1", "--yes", code=code)["items"]["conflicts"]
 
 
 @case(*QUICK, "mariadb", long=ALL)
@@ -49,10 +49,10 @@ def an_update_comes_back_around_the_held_rows(s):
     update(s)
     s.hold("four", "orders", "account = 4")
     s.hold("last", "orders", "id = 60")
-    preview = s.json("rollback", "1", "--dry-run")
+    preview = s.json("rollback", "1", "--dry-run", code=BLOCKED)
     assert (preview["causes"], preview["legal_holds"]) == ({"held": 7}, {"four": 6, "last": 1}), preview
-    assert "four" in s.drover("rollback", "1", "--dry-run", "--quiet")
-    said = s.drover("rollback", "1", "--yes", "--quiet")
+    assert "four" in s.drover("rollback", "1", "--dry-run", "--quiet", code=BLOCKED)
+    said = s.drover("rollback", "1", "--yes", "--quiet", code=BLOCKED)
     assert "four" in said and "last" in said, said
     assert s.ids("orders", "status = 'closed'") == [4, 14, 24, 34, 44, 54, 60]
     assert (s.items()["undone"], s.items()["conflicts"]) == (52, 7)
@@ -61,7 +61,7 @@ def an_update_comes_back_around_the_held_rows(s):
     assert "four" in s.drover("restore", "1", "id=4", "--dry-run")
     assert "four" in s.drover("restore", "1", "id=4", "--yes", "--quiet")
     assert s.ids("orders", "status = 'closed' AND id = 4") == [4]
-    assert release_and_repeat(s, "four") == 1
+    assert release_and_repeat(s, "four", code=BLOCKED) == 1
     assert release_and_repeat(s, "last") == 0
     assert s.rows("orders") == whole
 
@@ -72,7 +72,7 @@ def masks_stay_on_held_rows_without_a_key(s):
     s.drover("sql", "mask", "--url", s.url, "--table", "orders", "--where", "id > 1", "--mask", "status=null",
              "--allow-scan", "--allow-no-key", "--yes")
     s.hold("four", "orders", "account = 4")
-    s.drover("rollback", "1", "--yes")
+    s.drover("rollback", "1", "--yes", code=BLOCKED)
     assert s.ids("orders", "status IS NULL") == [4, 14, 24, 34, 44, 54]
     assert listed(s) == {("held", "four"): 6}
     assert release_and_repeat(s, "four") == 0
@@ -84,7 +84,7 @@ def the_archive_waits_for_a_hold_that_is_older_than_the_update(s):
     whole = orders(s)
     s.hold("closed", "orders", "status = 'closed'")
     update(s)
-    s.drover("rollback", "1", "--yes")
+    s.drover("rollback", "1", "--yes", code=BLOCKED)
     assert listed(s) == {("held", "closed"): 59}
     s.drover("archive", "expire", "1", "--yes", code=REFUSED)
     assert release_and_repeat(s, "closed") == 0
@@ -100,8 +100,8 @@ def deleted_rows_come_back_and_held_references_wait(s):
     s.hold("accounts", "p_accounts")
     s.hold("family", "p_accounts", "id = 7", "--with-children")  # has no note that has lost its order
     s.hold("notes", "p_notes", "id <= 10")
-    assert s.json("rollback", "1", "--dry-run")["legal_holds"] == {"notes": 5}
-    s.drover("rollback", "1", "--yes")
+    assert s.json("rollback", "1", "--dry-run", code=BLOCKED)["legal_holds"] == {"notes": 5}
+    s.drover("rollback", "1", "--yes", code=BLOCKED)
     assert [s.rows(table) for table in tables[:3]] == whole[:3]
     assert s.ids("p_notes", "ord IS NULL") == [1, 2, 3, 4, 10]
     assert listed(s) == {("held", "notes"): 5}
@@ -115,7 +115,7 @@ def a_deleted_row_comes_back_with_its_reference(s):
            " ON DELETE SET NULL", "n, NULLIF(n - 1, 0), n", 10)
     s.drover(*s.job("staff", "id <= 6"), "--with-children", "--batch-max", "2")
     s.hold("all", "staff")
-    s.drover("rollback", "1", "--yes")
+    s.drover("rollback", "1", "--yes", code=BLOCKED)
     assert (len(s.ids("staff")), s.ids("staff", "boss IS NULL")) == (10, [1, 7])
 
 
@@ -128,7 +128,7 @@ def held_children_keep_their_updates(s):
     script.write_text("UPDATE p_items SET price = 2 WHERE id > 1; UPDATE p_items SET price = 3 WHERE id > 1;")
     s.drover("sql", "run", "--file", str(script), "--url", s.url, "--allow-scan", "--yes")
     s.hold("family", "p_accounts", "id = 4", "--with-children")
-    assert "family" in s.drover("rollback", "1", "--yes", "--quiet")
+    assert "family" in s.drover("rollback", "1", "--yes", "--quiet", code=BLOCKED)
     assert s.ids("p_items", "price = 3") == s.ids("p_items", "price > 1") == list(range(2, 100, 10))
     assert listed(s) == {("held", "family"): 20}
     release_and_repeat(s, "family")
@@ -147,7 +147,7 @@ def an_erasure_is_unmasked_after_the_release(s):
                                        "links": {"app": [{"owner": "posts.author"}]}, "places": places}))
     s.drover("subject", "erase", "--map", str(subject_map), "user_id=2", "--yes")
     s.drover("legal-hold", "add", "person", "--map", str(subject_map), "user_id=2", "--note", "case 17")
-    assert "person" in s.drover("rollback", "1", "--yes", "--quiet")
+    assert "person" in s.drover("rollback", "1", "--yes", "--quiet", code=BLOCKED)
     assert (s.ids("users", "name IS NULL"), s.rows("posts")) == ([2], whole[1])
     assert listed(s) == {("held", "person"): 1}
     s.drover("subject", "finalize", "1", "--yes", code=REFUSED)
@@ -164,9 +164,9 @@ def a_hold_counts_from_the_middle_of_a_rollback(s):
         until(lambda: s.ids("orders", "id = 400 AND status = 'open'") != [])
         s.hold("late", "orders")
         closed = s.ids("orders", "status = 'closed'")
-        assert rollback.wait(120) == 0
+        assert rollback.wait(120) == BLOCKED
     assert closed and s.ids("orders", "status = 'closed'") == closed, closed
-    assert s.json("rollback", "1", "--dry-run")["legal_holds"] == listed_holds(s) == {"late": len(closed)}
+    assert s.json("rollback", "1", "--dry-run", code=BLOCKED)["legal_holds"] == listed_holds(s) == {"late": len(closed)}
 
 
 @case("sqlite", long=ALL)
@@ -177,7 +177,7 @@ def a_killed_update_and_its_killed_rollback_obey(s):
     s.drover("stop", "1", "--rollback", "--yes", fault="restore.after@2=kill", code=KILLED)
     s.hold("five", "orders", "account = 5")
     held = s.ids("orders", "status = 'closed' AND account IN (4, 5)")
-    s.drover("rollback", "1", "--yes")
+    s.drover("rollback", "1", "--yes", code=BLOCKED)
     assert held and s.ids("orders", "status = 'closed'") == held
     assert sum(listed_holds(s).values()) == s.items()["conflicts"] == len(held)
     assert release_and_repeat(s, "four", "five") == 0
@@ -190,7 +190,7 @@ def rows_stay_if_the_hold_cannot_be_evaluated(s):
     update(s)
     s.hold("four", "orders", "account = 4")
     s.sql("ALTER TABLE orders RENAME COLUMN account TO customer;")
-    s.drover("rollback", "1", "--yes")
+    s.drover("rollback", "1", "--yes", code=BLOCKED)
     assert s.ids("orders", "status = 'open'") == [1]
     assert listed(s) == {("held", "four"): 59}
 
@@ -219,7 +219,8 @@ def a_daemon_obeys_and_names_the_hold(s):
     folder.env["DROVER_DATA"] = s.data
     with folder.daemon("--no-catalog") as port:
         assert ask_json(port, "/operations/1/rollback", {"dry_run": True})["legal_holds"] == {"four": 6}
-        assert "four" in folder.run("--server", f"http://127.0.0.1:{port}", "rollback", "1", "--yes", "--quiet").stderr
+        assert "four" in folder.run("--server", f"http://127.0.0.1:{port}", "rollback", "1", "--yes", "--quiet",
+                                    code=BLOCKED).stderr
         assert [line["hold"] for line in ask_json(port, "/operations/1/conflicts")["first"]] == ["four"] * 6
     assert s.ids("orders", "status = 'closed'") == s.ids("orders", "account = 4")
 

@@ -93,8 +93,8 @@ class Drover:
     def run(self, *words, exit_code=0, **how):
         return run_command(self.command(*words), exit_code, **how)
 
-    def json(self, *words):
-        return json.loads(self.run(*words, "--json").stdout)
+    def json(self, *words, **how):
+        return json.loads(self.run(*words, "--json", **how).stdout)
 
     def drop(self, uri, **keys):
         """Writes a configuration file, and returns the words of its dry run."""

@@ -76,7 +76,7 @@ def rollback_keeps_later_changes(site):
     site.run(delete="people", deletes=[{"q": {"_id": 5}, "limit": 1}])
     site.fill("people", [{"_id": 99, "login": "l6"}])
     for _ in range(2):
-        site.drover.run("rollback", "1", "--yes")
+        site.drover.run("rollback", "1", "--yes", exit_code=BLOCKED)
         lines = map(json.loads, (site.drover.folder / "data/archive/op-1/conflicts.jsonl").read_text().splitlines())
         same({line["key"]["_id"]: line["cause"] for line in lines},
              {2: "mask_changed", 3: "mask_changed", 4: "mask_changed", 5: "gone", 6: "unique_taken"})

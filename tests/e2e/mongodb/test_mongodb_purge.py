@@ -18,7 +18,7 @@ from client_lib import job_over_http
 from mongodb_cases import FailPoint, wait_for, with_drover
 from mongo_bson import Bin, Date, Long, Oid, ejson
 from mongo_set import ReplicaSet, find_mongod
-from harness import INPUT, IS_LONG, KILLED, REFUSED, USAGE, choose, finish, same, scratch_folder, skip_suite_if
+from harness import BLOCKED, INPUT, IS_LONG, KILLED, REFUSED, USAGE, choose, finish, same, scratch_folder, skip_suite_if
 
 DB, DAY_S, NOW_S = "app", 86400, int(time.time())
 MAJORITY = {"w": "majority"}
@@ -75,8 +75,8 @@ class Site:
     def refusal(self, code, *words, command="purge"):
         return self.drover.run(*self.words(*words, command=command), exit_code=code).stderr
 
-    def roll_back(self, operation=None):
-        return self.drover.json("rollback", str(operation or self.answer["id"]), "--yes")
+    def roll_back(self, operation=None, **how):
+        return self.drover.json("rollback", str(operation or self.answer["id"]), "--yes", **how)
 
     def killed(self, point, *words):
         self.drover.run(*self.words(*words), fault=point, exit_code=KILLED)
@@ -349,7 +349,7 @@ def files_are_whole_whenever_a_purge_ends(site):
         same(site.contents("fs.files", "fs.chunks"), before)
     site.killed("erase.archived@1=kill", *words)  # the files are archived, and their chunks are not
     site.purge(*words)
-    assert site.roll_back(6)["items"]["conflicts"] > 0 and len(read_files(site)) == 8
+    assert site.roll_back(6, exit_code=BLOCKED)["items"]["conflicts"] > 0 and len(read_files(site)) == 8
     site.roll_back(7)
     site.killed("erase.archived@1=kill", *words)
     same((site.roll_back(8)["items"]["conflicts"], len(read_files(site))), (0, 20))
@@ -372,7 +372,7 @@ def a_file_is_restored_and_in_conflict_as_a_whole(site):
         newer = [{"_id": id, "length": length, "chunkSize": 1} for id, length in ((10, 1), (11, 0), (12, 1))]
         site.fill("fs.files", newer[:2])  # the last one is still being uploaded
         site.run(dropIndexes="fs.chunks", index="own")
-        same(site.roll_back(n)["items"]["conflicts"], 12)
+        same(site.roll_back(n, exit_code=BLOCKED)["items"]["conflicts"], 12)
         site.fill("fs.files", newer[2:])
         same(read_files(site), {**dict.fromkeys(range(20), 3), 10: 1, 11: 0, 12: 1})
         assert any(index.get("unique") for index in site.run(listIndexes="old.chunks")["cursor"]["firstBatch"])

@@ -73,9 +73,9 @@ class Shop:
         """`rejects` maps each _id that stays away to its cause. A dry run must foresee the same, and write nothing."""
         misfits = sum(not cause.endswith("_taken") for cause in rejects.values())
         before = {name: self.documents(name) for name in self.names()}
-        foreseen = self.answer(9 if misfits else 0, "--dry-run", *options)
+        foreseen = self.answer(9 if rejects else 0, "--dry-run", *options)
         same({name: self.documents(name) for name in self.names()}, before)
-        done = self.answer(9 if misfits else 0, *options)
+        done = self.answer(9 if rejects else 0, *options)
         for items, lines in (foreseen["items"], foreseen["not_restored"]), (done["items"], self.listed()):
             same({line["key"]["_id"]: line["cause"] for line in lines}, rejects)
             same((items["undone"], items["conflicts"], items["misfits"]), (restored, len(rejects) - misfits, misfits))
@@ -107,10 +107,10 @@ def dropped_again(shop):
     shop.answer(0)
     shop.erase("--collection", "c", "--filter", '{"n": {"$lt": 5}}', "--allow-scan")
     shop.run(delete="c", deletes=[{"q": {"_id": 9}, "limit": 1}])
-    same(shop.answer(0)["items"]["conflicts"], 5)
+    same(shop.answer(9)["items"]["conflicts"], 5)
     same(shop.ids(), list(range(5, 20)))
     shop.erase("--drop-when-empty", "--again")
-    same(shop.answer(0)["items"]["conflicts"], 20)
+    same(shop.answer(9)["items"]["conflicts"], 20)
     same(shop.names(), [])
 
 

@@ -249,6 +249,21 @@ const journeys = {
     await see('Result of the cleanup');
   },
 
+  async 'a rollback into a retyped column asks for its decision'() {
+    sql('retyped.db', `CREATE TABLE t(id INTEGER PRIMARY KEY, v TEXT); INSERT INTO t VALUES (1, '7'), (2, '8')`);
+    const {id} = await daemon.json('/operations', {kind: 'sql.purge', store: `sqlite:${top}/retyped.db`, table: 't', where: 'id = 1'});
+    await until(async () => await statusOf(id) === 'done');
+    sql('retyped.db', 'DROP TABLE t; CREATE TABLE t(id INTEGER PRIMARY KEY, v INTEGER)');
+    await visit(`operations/${id}`);
+    await press('Roll back');
+    await page.locator('dialog button:text-is("Roll back")').click();
+    await page.locator('dialog input[value="retyped-column:main.t.v"]').check();
+    assert.equal(await statusOf(id), 'done');
+    await page.locator('dialog button:text-is("Roll back")').click();
+    await stateIs('Rolled back');
+    assert.equal(sql('retyped.db', 'SELECT v FROM t'), '7');
+  },
+
   async 'selection, note and the result of a rollback are shown, and it can be run again'() {
     sql('app.db', `CREATE TABLE t(id INTEGER PRIMARY KEY, v TEXT); INSERT INTO t SELECT value, 'x' FROM generate_series(1, 50)`);
     const where = `id <= 40 AND v <> '${MARKUP}'`;

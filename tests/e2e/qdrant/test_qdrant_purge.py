@@ -204,7 +204,7 @@ def a_rollback_overwrites_nothing(s):
     early, late = ({"id": n, "vector": [5.0] * 4, "payload": {"tenant": "new"}} for n in (0, 87))
     s.put([early])
     s.once("PUT", "/points", lambda _: s.put([late]))
-    s.roll_back()
+    s.roll_back(code=BLOCKED)
     assert s.points() == {**before, (None, 0): early, (None, 87): late}
     assert s.not_restored() == {(0, "key_taken"), (87, "key_taken")}
     states = returns(s.json("archive", "find", "tenant=acme"))
@@ -434,11 +434,11 @@ def a_rollback_follows_a_tenant_to_its_key_and_repeats_no_id(s):
     for id, key in (1, "acme"), (3, "old"), (9, 7):
         s.put([point(id, key)], key=key)
     for _ in range(2):
-        s.roll_back()
+        s.roll_back(code=BLOCKED)
         assert set(s.points()) == {("acme", 0), ("acme", 1), ("default", 2), ("old", 3), ("empty", 4), ("default", 5),
                                    (7, 6), (7, 9)}
         assert s.not_restored() == {(1, "key_taken"), (3, "key_taken")}
-    s.roll_back("--convert-column", "id")
+    s.roll_back("--convert-column", "id", code=BLOCKED)
     assert ("default", 3) in s.points()
 
 

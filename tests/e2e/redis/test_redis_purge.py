@@ -15,7 +15,7 @@ import paths  # noqa: F401
 from client_lib import job_over_http
 from redis_cases import REDIS, VALKEY, case, main
 from redis_site import wait_until
-from harness import INPUT, KILLED, REFUSED, STORE, USAGE
+from harness import BLOCKED, INPUT, KILLED, REFUSED, STORE, USAGE
 
 DAY_S, FAR_MS = 86400, 4000000000123
 BOTH = REDIS, VALKEY
@@ -229,7 +229,8 @@ def an_expiry_is_spread_and_taken_back(site):
     assert purge(site, server.url, "--match", "k:*", "--expire", "7d") == 0, "the next night has nothing to do"
     site.operation = 1
     server.many([("EXPIRE", "k:0", 99), ("DEL", "k:7"), ("HSET", "k:2", "f", "newer")])
-    assert site.rollback("--dry-run") == site.rollback() == site.rollback() == (699, 2, 0)
+    for words in ["--dry-run"], [], []:
+        assert site.rollback(*words, code=BLOCKED) == (699, 2, 0)
     after = server.contents()
     assert after.pop(b"k:2") == (b"hash", {b"f": b"newer"}, -1) and after.pop(b"k:0")[2] > 0
     assert after == {key: value for key, value in before.items() if key not in (b"k:0", b"k:2", b"k:7")}

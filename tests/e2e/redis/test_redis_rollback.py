@@ -68,11 +68,11 @@ def a_repeat_leaves_the_keys_of_a_later_purge_alone(site):
     site.run("redis", "purge", "--url", server.url.replace("127.0.0.1", "localhost"), "--match", key("1?"), "--yes")
     site.run("redis", "purge", "--url", other.url, "--match", key("?"), "--yes")
     server("DEL", key(3))
-    assert site.rollback() == (10, 10, 0) and causes(site) == {"later_operation"} and server("DBSIZE") == 10
+    assert site.rollback(code=BLOCKED) == (10, 10, 0) and causes(site) == {"later_operation"} and server("DBSIZE") == 10
     found = site.run("archive", "find", "--key", key(3), "--key", key(13))
     assert returns(found) == {key(3): "unknown", key(13): "unknown"}  # the list has no keys for them
     server("SET", key(13), "newer")
-    assert site.rollback("--undo-later") == (19, 1, 0)
+    assert site.rollback("--undo-later", code=BLOCKED) == (19, 1, 0)
     assert returns(site.run("archive", "find", "--key", key(3), "--key", key(13))) == {
         key(3): "back", key(13): "failed"}
     server("DEL", key(13))
@@ -171,8 +171,8 @@ def small_keys_of_every_type_come_back_equal_or_are_listed(site):
     site.purge(server.url, layout=TYPES)
     server.many([("SET", key("a"), 1, "PXAT", FAR_MS), ("RPUSH", key("b"), 2),
                  ("CONFIG", "SET", "hash-max-listpack-entries", 999, "hash-max-listpack-value", 999)])
-    assert site.rollback("--dry-run") == (5, 2, 0) and server("DBSIZE") == 2
-    assert site.rollback() == (5, 2, 0)
+    assert site.rollback("--dry-run", code=BLOCKED) == (5, 2, 0) and server("DBSIZE") == 2
+    assert site.rollback(code=BLOCKED) == (5, 2, 0)
     assert sorted(line["key"]["key"] for line in site.rejects()) == [key("a"), key("b")]
     server("DEL", key("a"), key("b"), key("set"))
     assert site.rollback() == (7, 0, 0) and server.contents() == before
@@ -233,7 +233,7 @@ def big_keys_travel_in_pieces(site):
     assert all(now[name] == stream[name] for name in (b"last-generated-id", b"entries-added", b"max-deleted-entry-id"))
     server.many([("LSET", key("list"), 4000, "other"), ("SETRANGE", key("string"), 1400000, "other"),
                  ("PERSIST", key("hash"))])
-    assert site.rollback() == (count - 3, 3, 0) and server("LINDEX", key("list"), 4000) == b"other"
+    assert site.rollback(code=BLOCKED) == (count - 3, 3, 0) and server("LINDEX", key("list"), 4000) == b"other"
 
 
 @case(REDIS)
@@ -272,7 +272,7 @@ def fields_that_have_expired_since_are_not_a_conflict(site):
     assert site.rollback() == (6, 0, 0)
     wait_until(lambda: all(server("HLEN", key(size)) == size - 1 for size in sizes))
     server("HDEL", key(4), 2)
-    assert site.rollback() == (5, 1, 0), site.rejects()
+    assert site.rollback(code=BLOCKED) == (5, 1, 0), site.rejects()
 
 
 @case(REDIS)

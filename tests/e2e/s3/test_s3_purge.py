@@ -61,8 +61,8 @@ class Site:
         return self.drover("s3", "purge", "--url", f"s3://{self.bucket}", *chosen, "--yes", "--batch-min", "3",
                            "--batch-max", "3", *words, **more)
 
-    def roll_back(self):
-        self.drover("rollback", "1", "--yes")
+    def roll_back(self, code=0):
+        self.drover("rollback", "1", "--yes", code=code)
 
     def erased(self):
         return self.json("status", "1")["items"]["done"]
@@ -105,14 +105,14 @@ def a_changed_object_is_archived_anew_and_a_rollback_never_overwrites(s):
     assert (s.objects(), s.erased()) == ({}, 3)
     s.put("c", b"new", content_type="text/plain")
     before["c"] = s.objects()["c"]
-    s.roll_back()
+    s.roll_back(BLOCKED)
     assert s.objects() == before
     s.purge("--key", s.top + "a", prefix=None)
     send("DELETE", f"/{s.bucket}/{s.top}b")
-    s.roll_back()
+    s.roll_back(BLOCKED)
     assert set(s.objects()) == {"b", "c"}, "a repeat leaves a later purge alone"
     s.purge("--key", s.top + "b", "--irreversible", prefix=None)
-    s.roll_back()
+    s.roll_back(BLOCKED)
     assert set(s.objects()) == {"c"}
 
 

@@ -157,7 +157,7 @@ def an_ignored_condition_is_reported_and_overwrites_nothing(s):
     same(s.plan(), (True, ["incomplete_undo"]))
     s.purge()
     s.send("PUT", "a/1", b"newer")
-    same(json.loads(s.drover("rollback", "1", "--yes").stdout)["items"]["conflicts"], 1)
+    same(json.loads(s.drover("rollback", "1", "--yes", code=BLOCKED).stdout)["items"]["conflicts"], 1)
     same(s.send("GET", "a/1")[1], b"newer")
     same(returns(json.loads(s.drover("archive", "find", "--key", "a/1", "--key", "a/2").stdout)),
          {"a/1": "failed", "a/2": "back"})

@@ -246,7 +246,7 @@ def test_a_new_user_does_not_inherit_in_a_rollback(site):
     site.insert("users", [(1, 0, "somebody else"), (50, 0, note)])
     site.drover(*ROLLBACK, code=KILLED, DROVER_FAULT="family.committed@8=kill")
     site.drover(*ROLLBACK, code=KILLED, DROVER_FAULT="family.changed=kill")
-    site.drover(*ROLLBACK)
+    site.drover(*ROLLBACK, code=BLOCKED)
     same(site.numbers("SELECT DISTINCT parent FROM orders"), [2, 4, 5, 6])
     report = site.report()
     same((report["put_back"], report["conflicts"]), (20, 40))
@@ -548,7 +548,7 @@ def test_late_orphans_go_at_every_level_and_no_new_row_inherits_them(site):
 
     # The rollback gives the new owner of order 5 no item.
     site.sql("INSERT INTO orders VALUES (5, 2)")
-    site.drover(*ROLLBACK)
+    site.drover(*ROLLBACK, code=BLOCKED)
     same((site.numbers("SELECT id FROM items"), site.numbers("SELECT i FROM tags")), ([1, 2, 3, 4, 9], [1] * 7))
     same([(line["table"], line["key"]["id"]) for line in site.report()["conflict_list"]["first"]],
          [("items", 5), ("orders", 3), ("orders", 5)])

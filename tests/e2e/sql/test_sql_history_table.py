@@ -223,7 +223,7 @@ def conflicts_stay_in_the_history_table_until_they_are_back(db):
     m = Move(db)
     m.run()
     db.sql(f"INSERT INTO {m.table} VALUES (5, 'new'); UPDATE {m.history} SET v = 'edited' WHERE id = 6;")
-    assert "history" in m.roll_back("--quiet")
+    assert "history" in m.roll_back("--quiet", code=BLOCKED)
     assert db.rows(m.history, columns="id") == ["5", "6"] and db.items()["conflicts"] == 1
     assert "history" in db.drover("report", "1")
     db.sql(f"DELETE FROM {m.table} WHERE id = 5;")

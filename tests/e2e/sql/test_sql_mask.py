@@ -95,10 +95,10 @@ def rollback_keeps_later_changes(site):
     site.sql("UPDATE later SET score = -1 WHERE id = 1; UPDATE later SET name = 'New' WHERE id = 2;"
              " DELETE FROM later WHERE id IN (3, 4); INSERT INTO later VALUES (4, 'other', 'other', 'Other', NULL, 0);"
              " INSERT INTO later VALUES (99, 'e', 'login5', NULL, NULL, 0);")
-    site.drover("rollback", "1", "--yes", "--dry-run")
+    site.drover("rollback", "1", "--yes", "--dry-run", code=BLOCKED)
     assert len(site.rows("later", "email LIKE 'masked-%'")) == 8
     for _ in range(2):
-        site.drover("rollback", "1", "--yes")
+        site.drover("rollback", "1", "--yes", code=BLOCKED)
         assert conflicts(site) == {2: "mask_changed", 3: "gone", 4: "mask_changed", 5: "unique_taken"}
         assert site.rows("later", "email LIKE 'masked-%'", "id") == ["5"] and not site.rows("later", "id = 3")
         assert site.rows("later", "score = -1 AND phone = '+491' OR name = 'New' AND login = 'login2'", "id") == ["1",
@@ -112,7 +112,7 @@ def rollback_knows_the_token_of_another_row_in_every_batch(site):
     mask(site, "copied", "id <= 280", ["email=hash"])
     token = site.rows("copied", "id = 1", "email")[0]
     site.sql(f"UPDATE copied SET email = '{token}' WHERE id IN (10, 150, 270);")
-    site.drover("rollback", "1", "--yes")
+    site.drover("rollback", "1", "--yes", code=BLOCKED)
     assert set(conflicts(site)) == {10, 150, 270} and len(site.rows("copied", f"email = '{token}'")) == 3
 
 
@@ -293,7 +293,7 @@ def table_without_a_key(site):
     mask(site, "keyless", "account = 0", ("ip=null",), "--allow-no-key")
     site.sql("UPDATE keyless SET amount = 7 WHERE account = 0;")
     changed = site.rows("keyless")
-    site.drover("rollback", "2", "--yes")
+    site.drover("rollback", "2", "--yes", code=BLOCKED)
     assert site.rows("keyless") == changed and json.loads(site.drover("--json", "status",
                                                                       "2"))["items"]["conflicts"] == 80
 

@@ -17,7 +17,8 @@ import paths  # noqa: F401
 from partition_facts import definition, is_pg, leftovers
 from sql_site import Site, open_site
 from tcp_proxy import Rule, TcpProxy
-from harness import DROVER, INNODB, INPUT, IS_LONG, KILLED, POOLS, SERVERS, case, run_cases, run_drover, running, until
+from harness import (BLOCKED, DROVER, INNODB, INPUT, IS_LONG, KILLED, POOLS, SERVERS, case, run_cases, run_drover,
+                     running, until)
 
 TWO = ("mariadb", "postgres")
 DUE = "at < '2020-03-10'"
@@ -125,7 +126,7 @@ def partitions_are_dropped_and_made_again(db):
     m.roll_back()
     db.drover("sql", "purge", "--url", db.url.replace("127.0.0.1", "localhost"), "--table", m.table, "--where", DUE,
               "--drop-partitions", "--allow-scan", "--yes")
-    db.drover("rollback", "1", "--yes")
+    db.drover("rollback", "1", "--yes", code=BLOCKED)
     m.check_purged()  # a repeat does not undo the second purge
     db.drover("rollback", "1", "--undo-later", "--yes")
     m.roll_back()

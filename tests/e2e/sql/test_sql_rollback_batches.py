@@ -143,7 +143,7 @@ def rows_that_changed_since_are_conflicts(db):
         update(db, f"v = {new}")
         db.sql(f"UPDATE t SET v = {later} WHERE id = 2900; DELETE FROM t WHERE id = 5;"
                " UPDATE t SET v = was WHERE id = 1500;")
-        writes, reads = roll_back(db, LOCKING_READ)
+        writes, reads = roll_back(db, LOCKING_READ, code=BLOCKED)
         items = db.items()
         assert (items["undone"], items["conflicts"]) == (ROWS - 2, 2), (kind, items)
         assert db.rows("t", "(v = was) IS NOT TRUE", "id") == ["2900"]
@@ -155,7 +155,7 @@ def a_taken_unique_value_keeps_only_its_row_out(db):
     fill(db, "id int PRIMARY KEY, place int UNIQUE", "seq, seq")
     update(db, "place = -place")
     db.sql("INSERT INTO t VALUES (0, 2000);")
-    roll_back(db)
+    roll_back(db, code=BLOCKED)
     assert db.rows("t", "place <> id", "id") == ["0", "2000"] and db.items()["conflicts"] == 1
 
 

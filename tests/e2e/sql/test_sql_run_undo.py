@@ -7,7 +7,7 @@ import shutil
 import sys
 
 import paths  # noqa: F401
-from harness import KILLED, case, run_cases, run_drover, start_over
+from harness import BLOCKED, KILLED, case, run_cases, run_drover, start_over
 from sql_site import open_site
 
 ENGINES = ("sqlite", "postgres", "mariadb", "mysql")
@@ -84,9 +84,9 @@ def a_write_of_the_application_is_a_conflict(site):
                  f"UPDATE t SET price = price, updated_at = {CLOCK[site.dialect]} WHERE id = 19;"
                  "INSERT INTO t VALUES (9, 5, 'new', '', NULL);")
         written = site.rows("t", "id IN (1, 2, 9, 19)")
-        assert "overwritten" in site.drover("rollback", "1", "--dry-run")  # wording: the manual names it
+        assert "overwritten" in site.drover("rollback", "1", "--dry-run", code=BLOCKED)  # wording: the manual names it
         for _ in 1, 2:
-            roll_back(site)
+            roll_back(site, code=BLOCKED)
             assert conflicts(site) == {1, 2, 9, 19}, stamp
             assert site.rows("t", "id IN (1, 2, 9, 19)") == written, stamp
             assert len(set(before) - set(site.rows("t", columns=VALUES))) == 4, stamp
@@ -110,7 +110,7 @@ def the_dry_run_foresees_constraints_and_holds(site):
     run(site, "DELETE FROM t WHERE id = 1; UPDATE t SET email = 1 WHERE id = 2; UPDATE t SET email = 2 WHERE id = 3;"
               "UPDATE t SET high = 20 WHERE id > 5; UPDATE t SET low = 10 WHERE id > 5; DELETE FROM t WHERE id = 9;")
     site.drover("legal-hold", "add", "h", "--url", site.url, "--table", "t", "--where", "id >= 8", "--note", "x")
-    assert roll_back(site)["conflicts"] == 4
+    assert roll_back(site, code=BLOCKED)["conflicts"] == 4
     site.drover("legal-hold", "release", "h", "--yes")
     assert roll_back(site)["conflicts"] == 0
     assert site.rows("t") == before

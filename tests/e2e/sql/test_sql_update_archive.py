@@ -81,7 +81,7 @@ def readers_give_before_and_after(site):
     site.drover("restore", 1, "--filter", '{"id": {"ge": 6}}', "--yes")
     same(updated_ids(site), [1, 2, 3, 4, 5, 8])
     same(site.rows("goods", "id BETWEEN 6 AND 9", "label"), ["old", "old", "theirs"])
-    site.drover("rollback", 1, "--yes")
+    site.drover("rollback", 1, "--yes", code=BLOCKED)
     same(updated_ids(site), [8])
 
 
@@ -160,7 +160,7 @@ def a_repeated_rollback_leaves_later_operations_alone(site):
     site.drover("rollback", 2, "--yes")
     update(site, "goods", "id <= 6", CENTS)
     for operation in 2, 1:
-        site.drover("rollback", operation, "--yes")
+        site.drover("rollback", operation, "--yes", code=BLOCKED)
         same(updated_ids(site), [1, 2, 3, 4, 5, 6])
     purge(site, "goods", "id IN (5, 6)")
     site.drover("rollback", 3, "--yes")

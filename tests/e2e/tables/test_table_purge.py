@@ -15,7 +15,7 @@ from test_table_reshard import SERVERS, create_fronted, drop_fronted, main, resh
 from table_steps import YES, kill_at, leave_held
 from shard_nodes import KINDS
 from tcp_proxy import Rule
-from harness import INPUT, REFUSED, USAGE, must
+from harness import BLOCKED, INPUT, REFUSED, USAGE, must
 
 WHERE = "id <= 200 AND id % 3 <> 0"
 CHOSEN = [key for key in range(1, 201) if key % 3]
@@ -47,7 +47,7 @@ def every_copy_loses_the_rows_and_gets_them_back(case):
     case.check_all()
     case.check_healthy()
     case.drover.must(*purge())
-    case.drover.must("rollback", op, *YES)
+    case.drover.must("rollback", op, *YES, wanted=BLOCKED)
     check_purged(case)  # a repeat does not undo the second purge
     case.drover.must("rollback", op, "--undo-later", *YES)
     case.check_all()

@@ -5,7 +5,7 @@ Row 1 is purged. Row 2 has the same values and stays, so it is the twin."""
 import json
 
 import paths  # noqa: F401
-from harness import ALL, BLOCKED, SERVERS, case
+from harness import ALL, BLOCKED, REFUSED, SERVERS, accept, case
 
 
 def migrate(db, table, columns, values, migration):
@@ -33,8 +33,8 @@ def stays_out(db, table):
     return said
 
 
-def warned(db):
-    said = db.drover("rollback", "1", "--dry-run", "--json")
+def warned(db, *options):
+    said = db.drover("rollback", "1", "--dry-run", "--json", *options)
     return [d["column"] for d in json.JSONDecoder().raw_decode(said)[0]["differences"] if "warning" in d]
 
 
@@ -129,7 +129,7 @@ def the_fields_of_a_composite_type_follow_their_attributes(db):
 def a_conversion_by_an_expression_is_warned_of(db):
     migrate(db, "tapped", "a bool, b bool", "true, true",
             "ALTER T ALTER a TYPE text USING CASE WHEN a THEN 'tap' END, ALTER b TYPE text;")
-    assert warned(db) == ["a"]
+    assert warned(db, *accept(db, "retyped-column", "tapped.a", "tapped.b")) == ["a"]
 
 
 @case("postgres")
@@ -167,12 +167,13 @@ def a_column_that_was_copied_into_its_namesake_comes_back(db):
     for table, kind in ("widened", "bigint"), ("reordered", "int"):
         migrate(db, table, "v int", "7",
                 f"ALTER T ADD w {kind}; UPDATE {table} SET w = v; ALTER T DROP v; ALTER T RENAME w TO v;")
-        assert len(comes_back(db, table)) == 1
+        db.drover("rollback", "1", "--yes", code=REFUSED)
+        assert not comes_back(db, table, *accept(db, "replaced-column", f"{table}.v"))
     migrate(db, "swapped", "v int", "7", """
         ALTER T ADD w bigint; UPDATE swapped SET w = v; ALTER T RENAME v TO old_v; ALTER T RENAME w TO v;
         CREATE FUNCTION sync() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.old_v := NEW.v; RETURN NEW; END';
         CREATE TRIGGER sync BEFORE INSERT ON swapped FOR EACH ROW EXECUTE FUNCTION sync();""")
-    assert len(comes_back(db, "swapped")) == 1
+    assert not comes_back(db, "swapped", *accept(db, "replaced-column", "swapped.v"))
     migrate(db, "cloned", "a int, b int", "7, 8", "CREATE TABLE copy AS SELECT id, b, a FROM cloned; DROP TABLE cloned;"
             " ALTER TABLE copy RENAME TO cloned;")
     assert not comes_back(db, "cloned")
@@ -200,7 +201,7 @@ def the_zone_of_a_conversion_is_named(db):
             "SET timezone = 'UTC'; ALTER T ALTER at TYPE timestamptz;" if is_pg else
             "SET time_zone = '+00:00'; ALTER T MODIFY at timestamp NULL;")
     db.admin(change.format(zone))
-    said = db.drover("rollback", "1", "--dry-run", "--json", code=BLOCKED)
+    said = db.drover("rollback", "1", "--dry-run", "--json", *accept(db, "retyped-column", "zoned.at"), code=BLOCKED)
     preview = json.JSONDecoder().raw_decode(said)[0]
     assert zone in preview["not_restored"][0]["reason"] and zone in json.dumps(preview["differences"])
     db.admin(change.format("UTC" if is_pg else "+00:00"))

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Cases of test_rollback_twin.py: what triggers do during a purge or a mask is taken back, or listed."""
 import paths  # noqa: F401
-from harness import ALL, INNODB, SERVERS, case
+from harness import ALL, BLOCKED, INNODB, SERVERS, case
 
 OLD = "'2006-02-15 04:57:20'"
 
@@ -10,9 +10,9 @@ def purge(site, table, where, *more):
     site.purge("--table", table, "--where", where, "--allow-triggers", "--allow-scan", *more)
 
 
-def roll_back(site, is_privileged=True):
+def roll_back(site, is_privileged=True, firing=(), code=0):
     with site.privileged(is_privileged):
-        site.drover("rollback", "1", "--yes")
+        site.drover("rollback", "1", "--yes", *site.firing(*firing), code=code)
     return [line["cause"] for line in site.listed()]
 
 
@@ -33,7 +33,7 @@ def test_a_row_that_a_trigger_makes_gets_its_archived_counters(site):
     site.sql("INSERT INTO c VALUES (0, NULL)")
     before = site.content()
     purge(site, "c", "id > 0", "--with-children")
-    assert not roll_back(site, False) and site.content() == before, site.content()
+    assert not roll_back(site, False, ["c"]) and site.content() == before, site.content()
 
 
 @case("sqlite", "postgres", long=ALL)
@@ -50,7 +50,7 @@ def test_a_row_that_a_trigger_made_in_an_earlier_batch_is_listed(site):
     make_threads(site, False)
     site.sql("UPDATE c SET up = 2 WHERE id = 2")
     purge(site, "c", "id = 2", "--with-children", "--batch-min", "1", "--batch-max", "1")
-    assert roll_back(site, False) == ["trigger_changed"]
+    assert roll_back(site, False, ["c"], BLOCKED) == ["trigger_changed"]
 
 
 @case("sqlite", "postgres", "mariadb", long=ALL)
@@ -66,7 +66,7 @@ def test_children_that_count_each_other_keep_their_values(site):
                                    f"UPDATE {other} SET n = n + 3 WHERE p = {row}.p"))
         site.forget()
         purge(site, "p", "id = 1", "--with-children")
-        assert not roll_back(site, False) and site.content() == before, (event, site.content())
+        assert not roll_back(site, False, ["a", "z"]) and site.content() == before, (event, site.content())
 
 
 @case("sqlite", "postgres")
@@ -84,8 +84,8 @@ def test_a_copy_is_filled_again_but_nobody_is_greeted(site):
     site.forget()
     purge(site, "t", "id < 4", "--allow-rejected")  # only the rollback's login can get past the veto
     with site.privileged():
-        assert "fill" in site.drover("rollback", "1", "--dry-run", "--json")
-    assert not roll_back(site) and site.numbers("SELECT id FROM t") == [1, 2, 3, 4]
+        assert "fill" in site.drover("rollback", "1", "--dry-run", "--json", *site.firing("t"))
+    assert not roll_back(site, firing=["t"]) and site.numbers("SELECT id FROM t") == [1, 2, 3, 4]
     assert site.numbers("SELECT id FROM copy") == [1, 2, 4]
 
 
@@ -121,7 +121,7 @@ def check_stamps(site, change):
     change()
     site.sql("UPDATE t SET a = 1 WHERE id = 2")
     edited = site.sql("SELECT a, at FROM t WHERE id = 2")
-    causes = roll_back(site)
+    causes = roll_back(site, code=BLOCKED if site.kind in INNODB else 0)
     assert site.numbers("SELECT id FROM t WHERE p = id AND mail = 'x'") == [1, 2, 3]
     if site.kind in INNODB:
         assert set(causes) == {"trigger_changed"}, causes

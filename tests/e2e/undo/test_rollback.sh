@@ -62,21 +62,21 @@ later t 'id > 390'
 sql "DELETE FROM t WHERE id BETWEEN 41 AND 45"
 expect_json 0 "a dry run tells later deletions from lost rows" '.items.missing == 5 and .causes == {"later_operation": 40}' \
     -- "$drover" rollback 1 --dry-run
-expect 0 "a repeat names the option" 'rollback 1 --undo-later' -- "$drover" rollback 1 --yes --quiet
+expect 9 "a repeat names the option" 'rollback 1 --undo-later' -- "$drover" rollback 1 --yes --quiet
 same "it fills in only the lost rows" "$(sql 'SELECT min(id), count(*) FROM t')" "41|350"
 expect_json 0 "the others are conflicts" "$(counts 260 40 0 0)" -- "$drover" status 1
-expect 0 "a repeat without --yes says the same" 'undo-later' -- "$drover" rollback 1
+expect 9 "a repeat without --yes says the same" 'undo-later' -- "$drover" rollback 1
 expect_error 3 "the option needs --yes" REFUSED --yes -- "$drover" rollback 1 --undo-later
 expect_json 0 "and brings them back" "$(counts 300 0 0 0)" -- "$drover" rollback 1 --undo-later --yes
 later t 'id <= 10'
-expect_json 0 "it does not cover a newer operation" "$(counts 290 10 0 0)" -- "$drover" rollback 1 --yes
+expect_json 9 "it does not cover a newer operation" "$(counts 290 10 0 0)" -- "$drover" rollback 1 --yes
 back 6
 sql "DELETE FROM t WHERE id <= 10"
 expect_json 0 "one that is rolled back does not count" "$(counts 300 0 0 0)" -- "$drover" rollback 1 --yes
 "$drover" sql mask --url "sqlite:$db" --table t --where 'id <= 10' --mask name=null --yes --quiet
 back 7
 "$drover" sql mask --url "sqlite:$db" --table t --where 'id <= 4' --mask name=null --yes --quiet
-expect_json 0 "a later mask stays on" "$(counts 6 4 0 0)" -- "$drover" rollback 7 --yes
+expect_json 9 "a later mask stays on" "$(counts 6 4 0 0)" -- "$drover" rollback 7 --yes
 same "in the table" "$(rows 't WHERE name IS NULL')" 4
 
 for loss in irreversible expired damaged killed; do
@@ -92,7 +92,7 @@ for loss in irreversible expired damaged killed; do
         ;;
     esac
     "$drover" cleanup --queue --older-than 0s --yes --quiet >/dev/null
-    expect_json 0 "$loss: its rows stay deleted" "$(counts 260 40 0 0)" -- "$drover" rollback 1 --yes
+    expect_json 9 "$loss: its rows stay deleted" "$(counts 260 40 0 0)" -- "$drover" rollback 1 --yes
     same "$loss: in the table" "$(rows)" 360
 done
 
@@ -102,7 +102,7 @@ expect_json 0 "nothing holds up rows that have never been back" "$(counts 300 0 
 purged
 "$drover" restore 1 --key 7 --key 8 --yes --quiet
 later t 'id = 7'
-expect_json 0 "a restored row that was purged again stays out" "$(counts 299 1 0 0)" -- "$drover" rollback 1 --yes
+expect_json 9 "a restored row that was purged again stays out" "$(counts 299 1 0 0)" -- "$drover" rollback 1 --yes
 make_table
 DROVER_FAULT=erase.after=kill later t 'id <= 40' --batch-min 50 2>/dev/null
 DROVER_FAULT=restore.after=kill back 1
@@ -113,7 +113,7 @@ purged
 DROVER_FAULT=restore.after@2=kill back 1
 same "a killed rollback has brought some rows back" "$? $(rows)" "137 200"
 later t 'id BETWEEN 241 AND 260'
-expect_json 0 "so do rows of a killed rollback" '.status == "rolled back"' -- "$drover" rollback 1
+expect_json 9 "so do rows of a killed rollback" '.status == "rolled back"' -- "$drover" rollback 1
 same "which brings back the rest" "$(rows) $(rows 't WHERE id BETWEEN 241 AND 260')" "380 0"
 purged
 refuse_some
@@ -148,7 +148,7 @@ back 1
 "$drover" sql mask --url "sqlite:$db" --table c --where 'id <= 50' --mask note=null --yes --quiet
 sql "UPDATE c SET t_id = 400 WHERE id = 70; UPDATE c SET t_id = NULL WHERE id = 20"
 later t 'id = 400' --with-children
-expect_json 0 "references that were masked or reset again" "$(counts 100 5 0 0)" -- "$drover" rollback 1 --yes
+expect_json 9 "references that were masked or reset again" "$(counts 100 5 0 0)" -- "$drover" rollback 1 --yes
 same "are listed" "$(listed)" "$(printf '%s later_operation ' 1 2 3 4 70)"
 same "and only those stay NULL" "$(rows 'c WHERE id <= 100 AND t_id IS NULL')" 5
 back 1 --undo-later
@@ -162,16 +162,16 @@ back 1
 later t 'id <= 10' --with-children
 later c 'id BETWEEN 11 AND 15'
 sql "DELETE FROM c WHERE id = 50"
-expect_json 0 "families stay deleted, and so do single children" "$(counts 175 25 0 0)" -- "$drover" rollback 1 --yes
+expect_json 9 "families stay deleted, and so do single children" "$(counts 175 25 0 0)" -- "$drover" rollback 1 --yes
 same "in both tables" "$(rows) $(rows c)" "390 385"
 later c 'id BETWEEN 101 AND 110'
 back 4
 later t 'id BETWEEN 101 AND 103' --with-children --irreversible
-expect_json 0 "a family without an archive counts for its children" "$(counts 7 3 0 0)" -- "$drover" rollback 4 --yes
+expect_json 9 "a family without an archive counts for its children" "$(counts 7 3 0 0)" -- "$drover" rollback 4 --yes
 drop() { "$drover" tenant drop --url "sqlite:$db" --database main --drop-when-empty --yes --quiet; }
 fresh
 drop && back 1 && drop
-expect_json 0 "a tenant that was dropped again stays dropped" '.items.undone == 0' -- "$drover" rollback 1 --yes
+expect_json 9 "a tenant that was dropped again stays dropped" '.items.undone == 0' -- "$drover" rollback 1 --yes
 same "with its tables" "$(rows sqlite_schema)" 0
 
 make_table
@@ -198,7 +198,7 @@ expect_json 9 "a repeat counts from zero" "$(counts 296 1 3 0)" -- "$drover" rol
 same "and lists nothing twice" "$(listed)" "5 refused 7 key_taken 105 refused 205 refused "
 sql "ALTER TABLE t DROP COLUMN note"
 expect 0 "quarantine retry asks for another round" -- "$drover" quarantine retry 1
-expect_json 0 "in which the misfits come back" "$(counts 299 1 0 0)" -- "$drover" rollback 1
+expect_json 9 "in which the misfits come back" "$(counts 299 1 0 0)" -- "$drover" rollback 1
 same "only the conflict is left" "$(listed)" "7 key_taken "
 expect_json 0 "the history has every round" '[.[].result] == ["done", "blocked", "blocked"]' -- "$drover" rollbacks 1
 
@@ -223,8 +223,10 @@ purged
 sql "CREATE TABLE u(id INTEGER PRIMARY KEY, title TEXT, price INTEGER, region TEXT NOT NULL); DROP TABLE t"
 expect 9 "a missing table names its option" 'rename-table main.t=' -- "$drover" rollback 1 --yes --quiet
 expect_json 9 "the differences are listed" '[.differences[] | select(.settled | not) | .column] | sort == ["name", "region"]' \
-    -- "$drover" rollback 1 --rename-table t=u --dry-run
-expect 9 "they are shown" 'fill-column main.t.region=' -- "$drover" rollback 1 --rename-table t=u --yes
+    -- "$drover" rollback 1 --rename-table t=u --accept retyped-column:main.t.price --dry-run
+expect 3 "another type needs a decision" 'retyped-column:main.t.price' -- "$drover" rollback 1 --rename-table t=u --yes
+expect 9 "they are shown" 'fill-column main.t.region=' \
+    -- "$drover" rollback 1 --rename-table t=u --accept retyped-column:main.t.price --yes
 same "and nothing is written while they are open" "$(rows u)" 0
 expect_json 9 "options add up, and only lossless values are converted" "$(counts 297 0 3 0)" \
     -- "$drover" rollback 1 --rename-column t.name=title --fill-column "region=it's=eu" --yes
@@ -297,7 +299,7 @@ later t 'id <= 40'
 ended_with() { until_true 20 answers ".status == \"rolled back\" and $(counts "$@")" "$drover" status 1; }
 same "a repeat is accepted after a later purge" "$(post operator '{}')" 202
 truth "and leaves its rows alone" ended_with 260 40 0 0
-expect 0 "also with --server" 'undo-later' -- \
+expect 9 "also with --server" 'undo-later' -- \
     env DROVER_TOKEN=operator-0123456789abcdef "$drover" rollback 1 --server "http://$address" --yes --quiet
 same "a stop does not repeat a rollback" "$(post operator '{"now": true}' 1/stop)" 409
 same "none of these has written" "$(rows)" 360

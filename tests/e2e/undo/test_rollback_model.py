@@ -15,7 +15,7 @@ from collections import Counter
 import paths  # noqa: F401
 from rollback_tables import Tables
 from family_shop import Backup, Site, SqlError
-from harness import ALL, BLOCKED, DROVER, IS_LONG, KILLED, ROLLED_BACK, case, run_cases, same, start_over
+from harness import ALL, BLOCKED, DROVER, IS_LONG, KILLED, ROLLED_BACK, accept, case, run_cases, same, start_over
 
 COUNTS = ("undone", "conflicts", "misfits", "damaged")
 PURGE_POINTS = {False: ["archive.put.synced", "erase.after", "worker.saved"],
@@ -149,7 +149,7 @@ class Trial:
     def check(self, code, earlier):
         items = json.loads(self.site.drover("status", "1", "--json"))["items"]
         lines, now = self.site.listed(), self.tables.read()
-        same(code, BLOCKED if items["misfits"] + items["damaged"] else 0, f"exit code of {items}\n{self.errors}")
+        same(code, BLOCKED if any(items[count] for count in COUNTS[1:]) else 0, f"exit code of {items}\n{self.errors}")
         for fate, count in zip(("conflict", "misfit", "damaged"), COUNTS[1:]):
             same(sum(line["items"] for line in lines if line["fate"] == fate), items[count], f"listed as {fate}")
         missing = {t: self.check_table(t, earlier[t], now[t], [line for line in lines if line["key"] is not None
@@ -170,7 +170,9 @@ class Trial:
     # ---- rollbacks ----
 
     def words(self):
-        return ["rollback", "1", "--yes", *(o for t in self.tables.all for o in t.options if self.has_options)]
+        narrowed = [f"{t.archived}.price" for t in self.tables.all if "price" in t.loose]
+        return ["rollback", "1", "--yes", *accept(self.site, "retyped-column", *narrowed),
+                *(o for t in self.tables.all for o in t.options if self.has_options)]
 
     def dry_run(self):
         rows, files = self.tables.read(), self.files()

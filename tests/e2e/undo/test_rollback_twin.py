@@ -15,7 +15,7 @@ import sys
 import paths  # noqa: F401
 from family_shop import Database, Site, SqlError, Sqlite, renew_sqlite
 import rollback_triggers  # noqa: E402, F401
-from harness import ALL, BLOCKED, DROVER, INNODB, IS_LONG, REFUSED, SERVERS, case, run_cases, wait_for
+from harness import ALL, BLOCKED, DROVER, INNODB, IS_LONG, REFUSED, SERVERS, accept, case, run_cases, wait_for
 
 ZONE = os.environ["TZ"] = "America/New_York"
 SEEDS = range(50) if IS_LONG else (0, 1, 2, 3, 39)
@@ -146,6 +146,9 @@ class TwinSite(Site):
         for statement in statements:
             self.db.query(statement)
 
+    def firing(self, *tables):
+        return accept(self, "triggers-fire-again", *tables)
+
     def privileged(self, is_wanted=True):
         return self.may_skip_checks() if is_wanted and self.kind == "postgres" else contextlib.nullcontext()
 
@@ -243,11 +246,14 @@ class Trial:
             assert rows.get(key) == wanted, f"{key}: {rows.get(key)}\nwanted {wanted}\n{self.errors[-900:]}"
 
     def put_back(self):
-        options = [word for n in range(len(self.types)) for word in ("--convert-column", f"c{n}")]
+        columns = [f"users.c{n}" for n in range(len(self.types))]
+        decisions = [*accept(self.site, "retyped-column", *columns), *accept(self.site, "replaced-column", *columns),
+                     *self.site.firing(*TABLES)]
+        options = [word for column in columns for word in ("--convert-column", column)] + self.site.firing(*TABLES)
         if self.seed > 1 and self.draw.random() < 0.2:
             assert self.run("restore", "1", "--key", "5", *options) == 0, self.errors
         elif self.seed > 1:
-            code = self.run("rollback", "1")
+            code = self.run("rollback", "1", *decisions)
             listed = {(line["table"].split(".")[-1], line["key"]["id"]) for line in self.site.listed()}
             assert code == (BLOCKED if listed else 0), self.errors
             self.compare(listed)
@@ -291,13 +297,13 @@ def test_each_row_equals_its_twin(site):
 
 
 @case("postgres")
-def test_casts_without_loss_need_no_option(site):
+def test_casts_without_loss_need_no_conversion(site):
     site.sql("CREATE TABLE t (id int PRIMARY KEY, a char(8), b bool, c bool); "
              "INSERT INTO t VALUES (1, 'ab', true, true), "
              "(2, 'ab', true, true)")
     site.purge("--table", "t", "--where", "id = 1")
     site.sql("ALTER TABLE t ALTER a TYPE text, ALTER b TYPE text, ALTER c TYPE smallint USING c::int")
-    site.drover("rollback", "1", "--yes")
+    site.drover("rollback", "1", "--yes", *accept(site, "retyped-column", "t.b", "t.c"))
     assert list(map(tuple, site.sql("SELECT a, b, c FROM t"))) == [("ab", "true", "1")] * 2
 
 
@@ -346,7 +352,7 @@ def test_counters_rise_again_and_do_not_make_a_parent_a_conflict(site):
     with site.privileged():
         for op, change in (1, "INSERT INTO c VALUES (1, NULL)"), (1, "DELETE FROM c WHERE id = 1"), (2, "SELECT 1"):
             site.sql(change)
-            site.drover("rollback", str(op), "--yes")
+            site.drover("rollback", str(op), "--yes", code=BLOCKED if "INSERT" in change else 0)
     assert site.content() == before, site.content()
 
 
@@ -390,7 +396,7 @@ def test_a_parent_is_not_mended_over_a_gap_or_the_applications_value(site):
     make_posts(site, "n = n + 1", "n = n - 1")
     purge_posts(site)
     site.sql("INSERT INTO c VALUES (5, NULL)")
-    site.drover("rollback", "1", "--yes")
+    site.drover("rollback", "1", "--yes", code=BLOCKED)
     assert site.numbers("SELECT n FROM p") == [4, 5, 5]
     site.sql("DELETE FROM c WHERE id = 5; UPDATE p SET n = 70 WHERE id = 2")
     site.drover("rollback", "1", "--yes")
@@ -412,7 +418,7 @@ def test_a_new_parent_with_the_same_key_gets_neither_values_nor_children(site):
     make_posts(site, None, "n = n - 1")
     purge_posts(site, "2")
     site.sql("INSERT INTO p (id, a, n) VALUES (1, 99, 1)")
-    site.drover("rollback", "1", "--yes")
+    site.drover("rollback", "1", "--yes", code=BLOCKED)
     assert site.numbers("SELECT n FROM p") == [1, 5, 5] and site.numbers("SELECT DISTINCT p FROM c") == [2, 3]
 
 
@@ -421,7 +427,7 @@ def test_a_value_that_a_trigger_keeps_changing_is_listed(site):
     make_posts(site, "n = n + 1", "n = n - 1")
     site.each(site.trigger("revise", "BEFORE UPDATE", "p", "SET " * (site.kind in INNODB) + "NEW.a = OLD.a + 1"))
     purge_posts(site)
-    site.drover("rollback", "1", "--yes")
+    site.drover("rollback", "1", "--yes", code=BLOCKED)
     assert [line["cause"] for line in site.listed()] == ["trigger_changed"] * 2, site.listed()
     assert site.numbers("SELECT n FROM p UNION SELECT count(*) FROM c GROUP BY p") == [5]
 
@@ -436,7 +442,7 @@ def test_a_triggers_row_gives_way_although_it_touches_and_rebuilds(site):
     site.purge("--table", "p", "--where", "id = 1", "--with-children")
     site.each(site.trigger("welcome", "AFTER INSERT", "p", "INSERT INTO c VALUES (NEW.id, 0); "
                            "UPDATE team SET at = now(); DELETE FROM latest; INSERT INTO latest VALUES (NEW.id)"))
-    site.drover("rollback", "1", "--yes")
+    site.drover("rollback", "1", "--yes", *site.firing("p"))
     assert site.numbers("SELECT a FROM c") == [7]
 
 
@@ -469,7 +475,7 @@ def test_a_helper_or_a_built_statement_may_fill_a_new_column(site):
         site.each(["ALTER TABLE t ADD wide int DEFAULT 0", "CREATE OR REPLACE FUNCTION widen(int) RETURNS void "
                    "LANGUAGE sql AS 'UPDATE t SET wide = id'", *site.trigger("fill", "AFTER INSERT", "t", body)])
         with site.privileged():
-            site.drover("rollback", str(op), "--yes")
+            site.drover("rollback", str(op), "--yes", *site.firing("t"))
         assert site.numbers("SELECT wide FROM t") == [1, 2]
 
 
@@ -511,10 +517,10 @@ def test_rows_of_the_application_are_not_taken_for_a_triggers_own(site):
                "INSERT INTO c VALUES (11, NULL), (12, NULL), (13, NULL)",
                *site.trigger("adopt", "AFTER INSERT", "p", "UPDATE c SET p = 1 WHERE id = 11 AND NEW.id = 1; "
                              "DELETE FROM c WHERE id = 12 AND NEW.id = 2; INSERT INTO c VALUES (20 + NEW.id, NEW.id)")])
-    site.drover("rollback", "1", "--yes")
-    site.drover("rollback", "2", "--yes")
+    site.drover("rollback", "1", "--yes", *site.firing("p"))
+    site.drover("rollback", "2", "--yes", *site.firing("p"))
     site.each(site.trigger("leaving", "AFTER DELETE", "c", "DELETE FROM p WHERE id = 4"))
-    site.drover("rollback", "3", "--yes")
+    site.drover("rollback", "3", "--yes", *site.firing("p"))
     assert {1, 2, 3, 11, 13, 22} <= set(site.numbers("SELECT id FROM c"))
     assert site.numbers("SELECT id FROM p") == [1, 2, 3, 4]
 
@@ -527,7 +533,7 @@ def test_a_row_that_a_trigger_adopts_through_a_join_stays(site):
     site.purge("--table", "p", "--where", "id = 1", "--with-children")
     site.each(site.trigger("adopt", "AFTER INSERT", "p", "INSERT INTO c VALUES (5, NEW.id); "
                            "UPDATE c JOIN p ON p.id = NEW.id SET c.p = p.id + 1 - 1 WHERE c.p IS NULL"))
-    site.drover("rollback", "1", "--yes")
+    site.drover("rollback", "1", "--yes", *site.firing("p"))
     assert 9 in site.numbers("SELECT id FROM c")
 
 
@@ -540,7 +546,7 @@ def test_a_triggers_row_that_cannot_be_deleted_stays(site):
     site.sql("CREATE TABLE g (c int REFERENCES c (id))")
     site.each(site.trigger("welcome", "AFTER INSERT", "p",
                            "INSERT INTO c VALUES (9, NEW.id); INSERT INTO g VALUES (9)"))
-    site.drover("rollback", "1", "--yes")
+    site.drover("rollback", "1", "--yes", *site.firing("p"))
     assert site.numbers("SELECT id FROM c") == [1, 9]
 
 
@@ -680,7 +686,7 @@ def test_a_renamed_label_can_be_mapped(site):
     site.purge("--table", "t", "--where", "id < 3")
     site.sql("ALTER TYPE mood RENAME VALUE 'old' TO 'new'" if is_postgres
              else "ALTER TABLE t MODIFY a enum('new', 'kept')")
-    site.drover("rollback", "1", "--yes", code=BLOCKED)
+    site.drover("rollback", "1", "--yes", *accept(site, "retyped-column", "t.a"), code=BLOCKED)
     site.drover("rollback", "1", "--yes", "--rename-column", "t.a:old=new")
     assert [row[0] for row in site.sql("SELECT a FROM t ORDER BY id")] == ["new", "kept", "kept"]
 

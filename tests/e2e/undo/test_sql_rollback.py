@@ -15,6 +15,7 @@ import sys
 import paths  # noqa: F401
 from sql_site import Site, open_site
 import other_database  # noqa: F401 (it registers its cases)
+import rollback_decisions  # noqa: F401
 import rollback_migrations  # noqa: F401
 from tcp_proxy import TcpProxy
 from harness import (ALL, BLOCKED, DROVER, INNODB, INPUT, KILLED, REFUSED, SERVERS, case, run_cases, run_drover,
@@ -288,7 +289,7 @@ def deferrable_constraints_come_back(db):
     db.there_and_back("cards", "id <= 250")
     db.purge("cards", "id <= 250")
     db.sql("INSERT INTO cards VALUES (1000, 7);")
-    assert roll_back(db) == (249, 1, 0)
+    assert roll_back(db, code=BLOCKED) == (249, 1, 0)
     assert listed(db) == [(7, "unique_taken")]
 
 

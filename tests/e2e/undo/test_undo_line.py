@@ -10,7 +10,7 @@ import shutil
 import sys
 
 import paths  # noqa: F401
-from harness import BLOCKED, KILLED, REFUSED, case, run_cases, run_drover
+from harness import BLOCKED, KILLED, REFUSED, accept, case, run_cases, run_drover
 from sql_site import open_site
 
 ENGINES = "sqlite", "postgres", "mariadb"
@@ -174,8 +174,8 @@ def a_duplicate_that_a_trigger_writes_is_a_misfit(db):
     db.purge("tasks", "id < 9", "--allow-triggers", code=REFUSED)
     db.sql("DELETE FROM lookup WHERE task < 8;")
     db.purge("tasks", "id < 9", "--allow-triggers")
-    db.drover("rollback", "1", "--yes", code=BLOCKED)
-    assert conflicts(db)[0] == ["refused"]
+    db.drover("rollback", "1", "--yes", *accept(db, "triggers-fire-again", "tasks"), code=BLOCKED)
+    assert conflicts(db)[0] == ["refused"] and len(db.rows("tasks")) == 19
 
 
 @case(*ENGINES)
@@ -332,7 +332,8 @@ def triggers_are_rehearsed_and_used_numbers_are_named(db):
         planned = plan(db, "items", "id < 9", "--allow-triggers", *form)
         assert is_tested(planned) and ("audit" in scope(planned, "numbers")) == (db.kind != "sqlite"), planned
     db.purge("items", "id < 9", "--allow-triggers")
-    assert ("used up" in db.drover("rollback", "1", "--dry-run")) == (db.kind != "sqlite")  # wording: has no code
+    said = db.drover("rollback", "1", "--dry-run", *accept(db, "triggers-fire-again", "items"))
+    assert ("used up" in said) == (db.kind != "sqlite")  # wording: has no code
     assert db.rows("audit") == []
 
 
@@ -355,7 +356,7 @@ def triggers_that_act_for_good_are_not_tried(db):
     else:
         db.sql("CREATE TABLE ids (next_not_cached_value int) ENGINE=MyISAM; INSERT INTO ids VALUES (1);")
         add_trigger(db, "tell", "AFTER INSERT", "items", "UPDATE ids SET next_not_cached_value = 500")
-    whole = db.rows("items")
+    whole, decision = db.rows("items"), accept(db, "triggers-fire-again", "items")
     for form in FORMS:
         before = next_id(db)
         planned = plan(db, "items", "id < 9", "--allow-triggers", *form)
@@ -363,9 +364,9 @@ def triggers_that_act_for_good_are_not_tried(db):
         said = db.purge("items", "id < 9", "--allow-triggers", "--dry-run", *form)
         assert planned["undo_untested"] in undo_line(said)
         db.purge("items", "id < 9", "--allow-triggers", *form)
-        assert answer(db, "rollback", "1", "--dry-run")["items"]["undone"] == 8
+        assert answer(db, "rollback", "1", "--dry-run", *decision)["items"]["undone"] == 8
         assert next_id(db) == before
-        db.drover("rollback", "1", "--yes")
+        db.drover("rollback", "1", "--yes", *decision)
         assert db.rows("items") == whole and next_id(db) >= 500
         db.sql("SELECT setval('ids', 1);" if db.kind == "postgres" else "UPDATE ids SET next_not_cached_value = 1;")
 

@@ -102,6 +102,8 @@ static void test_a_retyped_key_and_a_shorter_text(void **state)
     struct frame f = migrate("(id VARCHAR(9) PRIMARY KEY, a VARCHAR(9))",
                              "('007', 'a'), ('1', 'a'), ('2', 'too long'), ('x', 'a')",
                              "(id INT PRIMARY KEY, a VARCHAR(3))");
+    expect("CCCC", load(&f, .is_undecided = true));
+    expect("column_retyped:id decision:id! column_retyped:a decision:a!", differed());
     expect("ARAA", load(&f, 0));
     assert_non_null(strstr(f.row[0].reject.reason, "--convert-column id"));
     expect("ASAA", load(&f, 0));

@@ -215,6 +215,7 @@ struct options {
     const char *fit; /* JSON with ' for " */
     enum dr_restore_mode mode;
     bool follows_parents, expects_parents, only_looks;
+    bool is_undecided;   /* otherwise every decision is taken */
     struct dr_sqldb *as; /* the loader's connection, if it is not `db` */
 };
 
@@ -229,6 +230,19 @@ static DR_UNUSED char letter_of(const struct dr_sql_row *row)
         [DR_REJECT_REFUSED] = 'F',         [DR_REJECT_ALTERED] = 'A',
         [DR_REJECT_DAMAGED] = 'D'};
     return row->outcome == DR_ROW_REJECTED ? letters[row->reject.cause] : ".RS"[row->outcome];
+}
+
+static DR_UNUSED void accept_decisions(struct dr_sql_load load, json_t *fit)
+{
+    DR_AUTO(json) json_t *found = json_array();
+    json_t *names = json_array();
+    load.restore =
+        &(struct dr_restore){.mode = DR_RESTORE_COMPARE, .fit = fit, .differences = found};
+    const enum dr_code rc = dr_sql_load(loader, &load, &err); /* the real load reports a failure */
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(found); i++) {
+        (void)json_array_append(names, json_object_get(json_array_get(found, i), "accept"));
+    }
+    assert_int_equal(json_object_set_new(fit, "accept", names), 0);
 }
 
 /* Loads in a transaction of its own. Returns the code, and the letters in *letters_out. */
@@ -260,6 +274,9 @@ static DR_UNUSED enum dr_code try_load(struct frame *f, size_t count, struct opt
                                   .follows_parents = o.follows_parents,
                                   .expects_parents = o.expects_parents};
     sql_must(dr_sqldb_begin(connection, &err), &err);
+    if (!o.is_undecided && !o.only_looks) {
+        accept_decisions(l, fit);
+    }
     enum dr_code rc = (o.only_looks ? dr_sql_look : dr_sql_load)(loader, &l, &err);
     if (rc == DR_OK && o.mode != DR_RESTORE_DRY_RUN) {
         sql_must(dr_sqldb_commit(connection, &err), &err);

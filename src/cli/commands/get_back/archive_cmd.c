@@ -19,6 +19,7 @@
 #include "engine/encryption/encryption.h"
 #include "engine/expiry/expiry.h"
 #include "engine/legal/legal_hold.h"
+#include "engine/operation/cause.h"
 #include "engine/operation/parts.h"
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
@@ -538,6 +539,12 @@ static enum dr_code expire_one(struct expiry *x, struct dr_err *err)
         (void)snprintf(what, sizeof what,
                        "Operation %lld has rows in a cold tier. Without its archive, it cannot be "
                        "rolled back, and no erasure can take people out of those files.",
+                       (long long)op.id);
+        DR_TRY(dr_cli_confirm_op(x->c, what, &op, err));
+    } else if (dr_cause_keeps_archive(&op)) {
+        (void)snprintf(what, sizeof what,
+                       "The archive of operation %lld has the only copy of the items that its "
+                       "rollback has left out.",
                        (long long)op.id);
         DR_TRY(dr_cli_confirm_op(x->c, what, &op, err));
     } else if (op.archive_until > x->now && !op.is_archive_expired) {

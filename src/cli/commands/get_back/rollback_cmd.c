@@ -9,6 +9,7 @@
 #include "cli/state/state.h"
 #include "cli/work/work.h"
 #include "engine/draft.h"
+#include "engine/job/refusals.h"
 #include "engine/operation/steer.h"
 #include "engine/request/paths.h"
 #include "engine/rollback/rollback.h"
@@ -16,9 +17,10 @@
 
 /* ---- options ---- */
 
-static enum dr_code read_fit(const struct dr_args *a, json_t *fit, struct dr_err *err)
+/* Adds the options that may be repeated to `given`, by their names. */
+static enum dr_code read_fit(const struct dr_args *a, json_t *given, json_t *fit,
+                             struct dr_err *err)
 {
-    DR_AUTO(json) json_t *given = json_object();
     for (uint32_t i = 0; i < a->given_count; i++) {
         if (a->given[i].option->is_many) {
             DR_TRY(dr_draft_give(given, a->given[i].option, a->given[i].text, err));
@@ -61,7 +63,9 @@ static enum dr_code read_request(const struct dr_args *a, json_t *given,
     out->url = dr_json_get_text(given, "store");
     out->dest_url = dr_json_get_text(given, "dest");
     out->fit = json_object_get(given, "fit");
-    return read_fit(a, json_object_get(given, "fit"), err);
+    DR_TRY(read_fit(a, given, json_object_get(given, "fit"), err));
+    out->accept = json_object_get(given, "accept");
+    return DR_OK;
 }
 
 /* ---- looking first ---- */
@@ -81,19 +85,23 @@ static enum dr_code dry_run(struct dr_cli *c, const struct dr_rollback *r, int *
     return DR_OK;
 }
 
-/* An operation that is still running must stop at once, and a store that cannot be asked now must
- * not prevent the desired state. Rows that need an option are never written without it. */
-static void show_differences(const struct dr_cli *c, const struct dr_rollback *r)
+/* Shows how the tables differ from the archive, unless that needs a decision first. */
+static enum dr_code compare_tables(struct dr_cli *c, const struct dr_rollback *r,
+                                   struct dr_err *err)
 {
     DR_AUTO(json) json_t *preview = nullptr;
     DR_AUTO(str) struct dr_str lines = {};
-    struct dr_err ignored = {};
-    enum dr_error_source error_source = DR_AT_NOTHING;
-    if (dr_op_status_is_resting(r->op.status) && r->op.items_done > 0 &&
-        dr_rollback_preview(r, DR_RESTORE_COMPARE, &preview, &error_source, &ignored) == DR_OK) {
-        dr_rollback_print_differences(preview, !c->is_quiet, &lines);
-        dr_cli_write(dr_str_text(&lines), stderr);
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_ERR_BYTES);
+    struct dr_warnings *decisions = dr_warnings_create(arena);
+    const enum dr_code rc = dr_rollback_guard(r, decisions, &preview, err);
+    if (rc != DR_OK) {
+        json_decref(c->refusals);
+        c->refusals = dr_refusals_list(decisions);
+        return rc;
     }
+    dr_rollback_print_differences(preview, !c->is_quiet, &lines);
+    dr_cli_write(dr_str_text(&lines), stderr);
+    return DR_OK;
 }
 
 /* Also with --quiet, since a script would otherwise take these items to be back. */
@@ -110,8 +118,9 @@ static enum dr_code is_all_back(struct dr_cli *c, const struct dr_rollback *r, b
 {
     DR_AUTO(json) json_t *preview = nullptr;
     enum dr_code rc = dr_rollback_preview(r, DR_RESTORE_DRY_RUN, &preview, &c->error_source, err);
-    *is_out = dr_json_get_flag(preview, "complete") &&
-              dr_json_get_integer(json_object_get(preview, "items"), "missing") == 0;
+    const json_t *items = json_object_get(preview, "items");
+    *is_out = rc == DR_OK && dr_json_get_count(items, "missing") == 0 &&
+              dr_json_get_count(items, "misfits") == 0 && dr_json_get_count(items, "damaged") == 0;
     if (*is_out) {
         say_later(json_object_get(preview, "causes"), r->op.id);
     }
@@ -158,7 +167,8 @@ static enum dr_code judge_part(struct dr_cli *c, int64_t op_id, int *exit_out, s
     struct dr_op op;
     DR_TRY(dr_queue_op(c->queue, op_id, &op, err));
     if (*exit_out == DR_EXIT_EARLY) {
-        *exit_out = op.items_misfit + op.items_damaged > 0 ? DR_EXIT_BLOCKED : DR_EXIT_DONE;
+        const uint64_t left_out = op.items_conflict + op.items_misfit + op.items_damaged;
+        *exit_out = left_out > 0 ? DR_EXIT_BLOCKED : DR_EXIT_DONE;
     }
     return DR_OK;
 }
@@ -201,7 +211,7 @@ static enum dr_code roll_back(struct dr_cli *c, const struct dr_rollback *r, int
     if (op->is_irreversible || op->is_archive_expired) { /* refuse before asking */
         DR_TRY(dr_queue_check_rollback(c->queue, op->id, err));
     }
-    show_differences(c, r);
+    DR_TRY(compare_tables(c, r, err));
     const bool is_under_way =
         (op->desired_state == DR_DESIRED_ROLLBACK && op->status != DR_O_ROLLED_BACK) ||
         dr_cli_is_paused_rollback(op);

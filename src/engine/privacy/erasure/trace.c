@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/words.h"
 #include "engine/kind.h"
+#include "engine/operation/cause.h"
 #include "engine/operation/steer.h"
 #include "engine/operation/stored.h"
 #include "engine/privacy/erasure/erasure_private.h"
@@ -577,7 +578,7 @@ static enum dr_code count_archive(void *arg, const struct dr_op *op, struct dr_e
             ? tombstones_select_for(c->tombstones, c->queue, op, &is_concerned, err)
             : DR_OK;
     c->count += is_concerned;
-    const bool has_date = is_concerned && !op->is_kept_for_tier;
+    const bool has_date = is_concerned && !op->is_kept_for_tier && !dr_cause_keeps_archive(op);
     c->until = has_date && op->archive_until > c->until ? op->archive_until : c->until;
     return rc;
 }

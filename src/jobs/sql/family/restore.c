@@ -99,7 +99,9 @@ static void load(struct family_restorer *x, const struct family_sections *group,
         request.part[request.part_count++] =
             (struct dr_sql_part){&s->shape, s->row, s->row == nullptr ? 0 : s->count};
     }
-    if (request.purged != nullptr) {
+    if (x->restore.mode == DR_RESTORE_COMPARE) { /* its sections have no links */
+        request.purged = x->purged;
+    } else if (request.purged != nullptr) {
         add_relations(x, &request);
     }
     if (family_is_connected(db)) {

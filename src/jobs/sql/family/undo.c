@@ -601,6 +601,7 @@ void family_undo_open(struct family_run *r)
     }
     bool has_end = family_journal_inspect(r);
     if (is_comparing && !is_restore) {
+        r->restorer.purged = json_copy(r->state.deleted); /* compare_frame empties the original */
         return;
     }
     if (family_ok(db)) {
