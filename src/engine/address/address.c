@@ -9,12 +9,14 @@
 #include "base/named.h"
 #include "base/text.h"
 #include "base/url.h"
+#include "base/words.h"
 #include "engine/queue/archives.h"
 #include "obs/log.h"
 #include "sql/db/identity.h"
 #include "store/sharded.h"
 
 constexpr size_t SHOWN_BYTES = 160;
+constexpr char FILE_WORD[] = "sqlite:";
 
 enum dr_code dr_address_read_plan(struct dr_queue *q, int64_t op_id, struct dr_address_plan *out,
                                   struct dr_err *err)
@@ -90,6 +92,30 @@ enum dr_code dr_address_identify(const char *url, const char *node, struct dr_st
     return rc;
 }
 
+/* Other work goes on in a backup that was put at the same path, but rows return only on request. */
+static bool is_other_file(const char *planned, const char *found)
+{
+    return dr_starts_with(planned, FILE_WORD) && dr_starts_with(found, FILE_WORD) &&
+           !dr_identity_shares_word(planned, found);
+}
+
+enum dr_code dr_address_check_file(const struct dr_op *op, const struct dr_store_identity *planned,
+                                   struct dr_err *err)
+{
+    struct dr_store_identity found = {};
+    struct dr_err ignored = {};
+    if (!dr_starts_with(planned->database, FILE_WORD) ||
+        dr_address_identify(op->store_url, nullptr, &found, &ignored) != DR_OK ||
+        !is_other_file(planned->database, found.database)) {
+        return DR_OK;
+    }
+    return dr_fail(err, DR_REFUSED,
+                   "the file of operation %" PRId64
+                   " has been replaced since the plan; if this is the copy that takes its place, "
+                   "add --url %s --same-database",
+                   op->id, op->store_url);
+}
+
 enum dr_code dr_address_check(const struct dr_op *op, const struct dr_store_identity *planned,
                               const char *url, bool is_trusted,
                               char words_out[DR_STORE_IDENTITY_BYTES], struct dr_err *err)
@@ -111,6 +137,7 @@ enum dr_code dr_address_check(const struct dr_op *op, const struct dr_store_iden
     DR_TRY(rc);
     if (is_trusted ||
         (dr_url_is_same_location(op->store_url, url) &&
+         !is_other_file(planned->database, found.database) &&
          !dr_identity_is_other(planned->database, op->created_at, found.database)) ||
         dr_identity_is_same(planned->database, op->created_at, found.database)) {
         return DR_OK;

@@ -41,6 +41,11 @@ DR_MUST enum dr_code dr_address_check(const struct dr_op *op,
  * Connects only if the address has changed. */
 DR_MUST enum dr_code dr_address_check_name(const char *url, const struct dr_store_identity *planned,
                                            struct dr_err *err);
+/* DR_REFUSED if the operation's URL names another SQLite file than at the plan. A file that cannot
+ * be opened passes, since nothing is written to it. */
+DR_MUST enum dr_code dr_address_check_file(const struct dr_op *op,
+                                           const struct dr_store_identity *planned,
+                                           struct dr_err *err);
 /* dr_session_open for a step. If the URL's host does not answer, the other members that the plan
  * saw are tried. */
 DR_MUST enum dr_code dr_address_open(struct dr_queue *q, const struct dr_context *context,

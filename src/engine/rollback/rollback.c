@@ -113,6 +113,13 @@ static enum dr_code merge_options(struct dr_rollback *r, const struct dr_rollbac
     return add_decisions(r->fit, request->accept, err);
 }
 
+/* Whether it is an erasure. Its parts lie in several stores, so no URL or option suits them all.
+ * A file of statements has parts too, but passes its options on to them. */
+static bool is_erasure_with_parts(const struct dr_op *op)
+{
+    return op->has_children && dr_uid_is_private(op->uid);
+}
+
 /* Checks the operation's stored URL, and may connect to it. A store name or a password that is
  * missing on this machine would otherwise only show as a blocked rollback. */
 static enum dr_code check_own_url(const struct dr_rollback *r,
@@ -129,18 +136,15 @@ static enum dr_code check_own_url(const struct dr_rollback *r,
     }
     *error_source_out = DR_AT_STORE;
     DR_TRY(dr_address_check_name(r->op.store_url, planned, err));
+    if (dr_op_status_is_resting(r->op.status) && r->op.items_done > 0 &&
+        !is_erasure_with_parts(&r->op)) {
+        DR_TRY(dr_address_check_file(&r->op, planned, err));
+    }
     const bool is_imported = r->op.origin.op_id != 0;
     if (is_imported) {
         return dr_address_check_login(&r->op, err);
     }
     return DR_OK;
-}
-
-/* Whether it is an erasure. Its parts lie in several stores, so no URL or option suits them all.
- * A file of statements has parts too, but passes its options on to them. */
-static bool is_erasure_with_parts(const struct dr_op *op)
-{
-    return op->has_children && dr_uid_is_private(op->uid);
 }
 
 static enum dr_code refuse_options(const struct dr_op *parent, struct dr_err *err)

@@ -55,11 +55,23 @@ static void require_constraints(struct dr_sql_script *x, const char *alias,
     out->remedy = "correct the rows or drop the constraint";
 }
 
-static void limit_lengths(struct dr_sql_script *x, struct dr_sql_condition *out)
+/* MySQL's JSON can hold dates, decimals and binary strings, but is archived as text. Read back,
+ * such a value has another type or other digits. */
+static void require_plain_json(struct dr_sql_script *x, const char *column, struct dr_str *sql)
+{
+    const char *again =
+        dr_sql_format(x, "CAST(CAST(%s AS CHAR CHARACTER SET utf8mb4) AS JSON)", column);
+    dr_str_addf(sql, " AND %s <=> %s AND CAST(%s AS BINARY) <=> CAST(%s AS BINARY)", column, again,
+                column, again);
+}
+
+static void limit_values(struct dr_sql_script *x, struct dr_sql_condition *out)
 {
     DR_AUTO(str) struct dr_str sql = {};
+    bool has_json = false;
     const struct dr_sql_rows rows = dr_sql_query(
-        x, "SELECT COLUMN_NAME, CAST(@@global.max_allowed_packet AS SIGNED), TABLE_NAME FROM "
+        x, "SELECT COLUMN_NAME, CAST(@@global.max_allowed_packet AS SIGNED), CAST(DATA_TYPE = "
+           "'json' AS SIGNED), TABLE_NAME FROM "
            "information_schema.COLUMNS WHERE TABLE_SCHEMA = ? AND TABLE_NAME IN (/* each */ ?) "
            "AND COALESCE(GENERATION_EXPRESSION, '') = '' AND (DATA_TYPE REGEXP "
            "'json|geom|polygon|linestring|multipoint' OR CHARACTER_OCTET_LENGTH + 1024 > "
@@ -68,14 +80,21 @@ static void limit_lengths(struct dr_sql_script *x, struct dr_sql_condition *out)
         dr_str_addf(&sql, "%sIFNULL(LENGTH(%s), 0) <= %" PRId64, i == 0 ? "" : " AND ",
                     dr_sql_name(x, dr_sql_cell(&rows, i, 0)),
                     rows.at[i][1].number - PACKET_RESERVE_BYTES);
+        if (rows.at[i][2].number == 1) {
+            require_plain_json(x, dr_sql_name(x, dr_sql_cell(&rows, i, 0)), &sql);
+            has_json = true;
+        }
     }
     if (rows.count > 0) {
         out->sql = dr_sql_format(x, "(%s)", sql.data);
-        out->reason =
-            dr_sql_format(x, "they are too large to be put back with max_allowed_packet = %" PRId64,
-                          rows.at[0][1].number);
+        out->reason = dr_sql_format(
+            x, "they are too large to be put back with max_allowed_packet = %" PRId64 "%s",
+            rows.at[0][1].number,
+            has_json ? ", or have dates, decimals or binary strings in JSON, which would come back "
+                       "as other values"
+                     : "");
     }
-    out->remedy = "raise it";
+    out->remedy = has_json ? "raise the limit, or store such values as strings" : "raise it";
 }
 
 enum dr_code dr_sql_undo_check_restorable(const struct dr_sql_undo_check_table *t,
@@ -86,7 +105,7 @@ enum dr_code dr_sql_undo_check_restorable(const struct dr_sql_undo_check_table *
     if (x.is_pg) {
         require_constraints(&x, t->alias, out);
     } else {
-        limit_lengths(&x, out);
+        limit_values(&x, out);
     }
     return x.rc;
 }

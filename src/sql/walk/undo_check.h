@@ -26,9 +26,10 @@ struct dr_sql_condition {
     "or use --allow-rejected, which archives and purges them anyway, or --irreversible, which "    \
     "gives up the undo"
 
-/* The rows that the server would take back: small enough for max_allowed_packet, and accepted by
- * the constraints that existing rows need not meet. A purge that archives must leave the others.
- * `reason` completes "rows stay because ...", and `remedy` says how to make them fit. */
+/* The rows that the server would take back: small enough for max_allowed_packet, without JSON that
+ * its text cannot express, and accepted by the constraints that existing rows need not meet. A
+ * purge that archives must leave the others. `reason` completes "rows stay because ...", and
+ * `remedy` says how to make them fit. */
 DR_MUST enum dr_code dr_sql_undo_check_restorable(const struct dr_sql_undo_check_table *t,
                                                   struct dr_sql_condition *out, struct dr_err *err);
 /* The rows that point to a large object of PostgreSQL. `reason` is a whole warning. */

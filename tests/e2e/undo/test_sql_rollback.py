@@ -90,15 +90,19 @@ def a_plan_goes_on_without_rehearsal_when_rows_are_locked(db):
 
 
 @case("mysql")
-def decimals_in_json_come_back_unless_digits_are_lost(db):
+def json_that_would_change_goes_only_on_request(db):
     db.sql("CREATE TABLE priced (id int PRIMARY KEY, doc json); INSERT INTO priced VALUES"
            " (1, JSON_OBJECT('a', 1.50, 'b', JSON_ARRAY(2.00, 100.10), 'c', '1.50')), (2, '{}'),"
-           " (3, JSON_OBJECT('a', 0.12345678901234567890123)), (4, '{}');")
-    db.purge("priced", "id < 3")
+           " (3, JSON_OBJECT('a', 0.12345678901234567890123)), (4, '{}'),"
+           " (5, JSON_OBJECT('a', DATE '2020-01-02')), (6, '{\"a\": [1.5, \"2020-01-02\", \"é\"]}'), (7, NULL);")
+    assert "--allow-rejected" not in db.purge("priced", "id > 5")
+    assert roll_back(db) == (2, 0, 0)
+    for where in "id = 1", "id = 3", "id = 5":
+        assert "--allow-rejected" in db.purge("priced", where, code=BLOCKED) and len(db.rows("priced")) == 7
+    db.purge("priced", "id < 3", "--allow-rejected")
     assert roll_back(db) == roll_back(db) == (2, 0, 0)
     assert db.number("SELECT count(*) FROM priced WHERE"
                      " doc = JSON_OBJECT('a', 1.50, 'b', JSON_ARRAY(2.00, 100.10), 'c', '1.50')") == 1
-    db.purge("priced", "id = 3", code=REFUSED)
 
 
 @case("mariadb", long=INNODB)
@@ -477,6 +481,11 @@ def a_moved_file_is_the_same_database_and_a_copy_is_not(db):
     proof = () if has_birth_time else ("--same-database",)
     assert roll_back(file, "--url", f"{db.url}-second", *proof) == (10, 0, 0)
     assert [len(Site("sqlite", db.folder + name).rows("moved")) for name in ("-second", "-copy")] == [20, 10]
+    if has_birth_time:
+        os.rename(db.folder + "-copy", db.folder + "-second")
+        for words in (), ("--url", f"{db.url}-second"):
+            assert "--same-database" in file.drover("rollback", "1", "--yes", *words, code=REFUSED)
+        assert roll_back(file, "--url", f"{db.url}-second", "--same-database") == roll_back(file) == (10, 0, 0)
 
 
 if __name__ == "__main__":
