@@ -53,6 +53,6 @@ def purge(shop, table, key):
     return shop.purge(table, f"id = {key}", "--with-children")
 
 
-def roll_back(shop, *operations):
+def roll_back(shop, *operations, code=0):
     """Returns how many rows each rollback has left out."""
-    return [shop.json("rollback", op, "--yes")["items"]["left_out"] for op in operations]
+    return [shop.json("rollback", op, "--yes", code=code)["items"]["left_out"] for op in operations]

@@ -85,7 +85,7 @@ def a_row_that_found_its_key_taken_is_not_its_successors(site):
         shop.db.sql(DAN)
         shop.json(way, op, "--yes", code=BLOCKED if way == "rollback" else 0)
         erase(shop, "email=dan@x")
-        assert (roll_back(shop, op), readable_users(shop, op)) == ([0], 2), way
+        assert (roll_back(shop, op, code=BLOCKED), readable_users(shop, op)) == ([0], 2), way
 
 
 @case("sqlite")
@@ -115,7 +115,7 @@ def a_rollback_gives_nothing_to_the_next_owner_of_the_id(site):
         shop = open_shop(site, ORDERS + "INSERT INTO notes VALUES (2, 2), (3, 3);")
         first = erase(shop, "email=ann@x", *others)
         shop.db.sql("INSERT INTO users VALUES (3, 'dan@x');")
-        assert roll_back(shop, first) == [1] and ids(shop, "notes") == [2]
+        assert roll_back(shop, first, code=BLOCKED) == [1] and ids(shop, "notes") == [2]
         shop.db.sql("UPDATE users SET id = 4 WHERE id = 3;")
         assert roll_back(shop, first) == [0] and ids(shop, "notes") == [2, 3]
 

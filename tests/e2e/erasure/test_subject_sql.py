@@ -248,7 +248,7 @@ def a_rollback_gives_a_stranger_nothing_by_any_kind_of_link(s):
 def a_rollback_gives_the_next_owner_of_the_persons_id_nothing(s):
     erase_a_baker(s)
     s.sql("INSERT INTO bakers VALUES (1, 'c@x');")
-    assert s.roll_back_as_foreseen()[3] == 10
+    assert s.roll_back_as_foreseen(code=BLOCKED)[3] == 10
     assert not any(s.rows(table, f"{column} IS NOT NULL") for table, column in LOAF_LINKS.items())
 
 
@@ -279,10 +279,10 @@ def a_rollback_follows_binary_keys_and_leaves_a_strangers_row_alone(s):
     before = [s.rows(table) for table in tables]
     s.subject("erase", "email=a@x", "--yes")
     s.sql("INSERT INTO anglers VALUES (2, 'a@x', NULL);")  # she is back, and nobody can take her phone number
-    s.drover("rollback", "1", "--yes")
+    s.drover("rollback", "1", "--yes", code=BLOCKED)
     assert [len(s.rows(table)) for table in tables] == [1, 1, 0, 0, 1, 0]
     s.sql(f"DELETE FROM anglers; INSERT INTO boats VALUES ({value}, 2, NULL, NULL);")
-    s.drover("rollback", "1", "--yes")
+    s.drover("rollback", "1", "--yes", code=BLOCKED)
     assert not s.rows("boats", "pier IS NOT NULL OR reel IS NOT NULL") + s.rows("oars")
     s.sql("DELETE FROM boats;")
     s.drover("rollback", "1", "--yes")

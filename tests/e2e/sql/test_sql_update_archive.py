@@ -163,7 +163,7 @@ def a_repeated_rollback_leaves_later_operations_alone(site):
         site.drover("rollback", operation, "--yes", code=BLOCKED)
         same(updated_ids(site), [1, 2, 3, 4, 5, 6])
     purge(site, "goods", "id IN (5, 6)")
-    site.drover("rollback", 3, "--yes")
+    site.drover("rollback", 3, "--yes", code=BLOCKED)
     same((updated_ids(site), site.rows("goods", "id IN (5, 6)")), ([], []))
     for operation in 4, 3:
         site.drover("rollback", operation, "--yes")

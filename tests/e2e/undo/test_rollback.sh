@@ -60,7 +60,7 @@ same "a TMPDIR that does not exist stops no job" "$(rows u)" 300
 later u 'id <= 300' --irreversible
 later t 'id > 390'
 sql "DELETE FROM t WHERE id BETWEEN 41 AND 45"
-expect_json 0 "a dry run tells later deletions from lost rows" '.items.missing == 5 and .causes == {"later_operation": 40}' \
+expect_json 9 "a dry run tells later deletions from lost rows" '.items.missing == 5 and .causes == {"later_operation": 40}' \
     -- "$drover" rollback 1 --dry-run
 expect 9 "a repeat names the option" 'rollback 1 --undo-later' -- "$drover" rollback 1 --yes --quiet
 same "it fills in only the lost rows" "$(sql 'SELECT min(id), count(*) FROM t')" "41|350"
