@@ -12,6 +12,7 @@ import signal
 import sqlite3
 import subprocess
 import sys
+import unittest.mock
 from pathlib import Path
 
 import paths  # noqa: F401
@@ -295,7 +296,9 @@ def ctrl_c_pauses_what_a_daemon_does_for_the_command(db):
             halt("run", str(op), advice=f"run {op}")
             halt("run", str(op), advice=f"run {op}")
             db.drover("tune", str(op), "--rate", "1")
-            halt("rollback", str(op), "--yes", advice=f"rollback {op}")
+            # The daemon's first batch then comes before the command has begun to follow it.
+            with unittest.mock.patch.dict(os.environ, DROVER_FAULT="cli.rollback.asked=delay:1000"):
+                halt("rollback", str(op), "--yes", advice=f"rollback {op}")
             db.drover("tune", str(op), "--rate", "0")
             run_command([DROVER, *place, "rollback", str(op)])
             same(db.size(), ROWS)

@@ -3,6 +3,7 @@
  * this process. Main thread. */
 #include <stdio.h>
 
+#include "base/fault.h"
 #include "cli/commands/get_back/get_back.h"
 #include "cli/job/job.h"
 #include "cli/output/output.h"
@@ -220,8 +221,12 @@ static enum dr_code roll_back(struct dr_cli *c, const struct dr_rollback *r, int
         DR_TRY(dr_cli_approve_rollback(c, op, r->to_step, err));
     }
     c->error_source = DR_AT_DATA;
+    if (c->served == nullptr) {
+        dr_cli_become_graceful(c); /* once it is asked for, a daemon runs it */
+    }
     DR_TRY(dr_rollback_ask(
         r, c->who, reason.text[0] == '\0' && r->is_stop ? "stop --rollback" : reason.text, err));
+    dr_fault_point("cli.rollback.asked");
     DR_TRY(throttle_undo(c, op->id, err));
     DR_TRY(dr_cli_undo_to_the_end(c, op, err));
     return c->served == nullptr ? dr_cli_conclude_rollback(c, op->id, exit_out, err) : DR_OK;
