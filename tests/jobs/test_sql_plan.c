@@ -63,6 +63,7 @@ static struct world *make_world(const char *more, uint64_t matched)
     w->collection = (struct dr_collection){.name = "shop.t",
                                            .epoch = 9,
                                            .rows_total = 1000,
+                                           .bytes_total = UINT64_C(1) << 30,
                                            .rows_matched = matched,
                                            .index = w->index,
                                            .index_count = 2,
@@ -179,6 +180,10 @@ static void few_matches_need_an_index_or_consent(void **state)
 {
     (void)state;
     struct world *w = make_rows("kind = 'x'", 99);
+    w->collection.bytes_total = 1 << 20;
+    plan_ok(w); /* nobody feels the scan of so small a table */
+    free_world(w);
+    w = make_rows("kind = 'x'", 99);
     refuse(w, DR_REFUSED, "1,000*99");
     assert_has(w->err.msg, "\"allow_scan\": true");
     w->request->allow_scan = true;

@@ -12,6 +12,8 @@ bool dr_plan_is_nightly(const struct dr_plan *p);
 bool dr_plan_reads_other_rows(const struct dr_request *r);
 /* The SQL expression of a planned job as it is evaluated, without comments; "" if it has none. */
 const char *dr_plan_evaluated_where(const json_t *job);
+/* Whether a server would not feel it if a job read the whole collection so many times. */
+bool dr_plan_is_scan_light(const struct dr_collection *c, uint64_t times);
 /* Says that no index serves the job, unless it allows a scan. `statement` creates one. */
 void dr_plan_advise_index(struct dr_plan *p, const char *statement);
 

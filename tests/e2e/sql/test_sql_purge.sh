@@ -121,14 +121,14 @@ refusals() {
     expect_error 4 "$kind: injection by a semicolon" INPUT 'where' -- purge --table t --where '1=0; DROP TABLE neighbour' --yes
     expect_error 4 "$kind: injection by a comment" INPUT 'where' -- purge --table t --where 'e < 40 /* x */) OR (1=1 -- x' --yes
     expect_error 3 "$kind: all rows without consent" REFUSED 'allow-all' -- purge --table t --where 'id > 0' --yes
-    expect_error 3 "$kind: few rows without an index" REFUSED 'allow-scan' -- purge --table t --where "name LIKE '% 1234'" --yes
+    DROVER_FAULT=plan.light_scan=limit:100 expect_error 3 "$kind: few rows without an index" REFUSED 'allow-scan' -- purge --table t --where "name LIKE '% 1234'" --yes
     expect_error 3 "$kind: a drop without consent" REFUSED 'irreversible' -- purge --table t --mode drop --yes
     expect_error 11 "$kind: a table that is not there" NOT_FOUND nowhere -- purge --table nowhere --where 'e < 40' --yes
     code=0
     purge --table t --where 'nope < 40' --yes >"$out" 2>&1 || code=$?
     truth "$kind: a column that is not there ($code)" [ "$code" != 0 ]
     code=0
-    purge --table t --where 'e < 40' --order-by name --yes >"$out" 2>&1 || code=$?
+    DROVER_FAULT=plan.light_scan=limit:100 purge --table t --where 'e < 40' --order-by name --yes >"$out" 2>&1 || code=$?
     truth "$kind: a key without an index ($code)" [ "$code" != 0 ]
     if [ "$dialect" != sqlite ]; then
         expect_error 4 "$kind: a table without a key" UNSUPPORTED 'allow-no-key' -- purge --table keyless --where 'a = 1' --yes
@@ -192,6 +192,8 @@ drop_and_hold() {
     fresh
     printf '{"kind":"sql.purge","store":"%s","table":"t","mode":"drop","hold_until":1700000000000,"irreversible":true}\n' \
         "$url" >"$top/hold"
+    expect_error 3 "$kind: a hold that is over needs a decision" REFUSED 'no-grace-period' -- "$drover" run "$top/hold" --yes
+    sed -i "s/}\$/,\"accept\":[\"$(grep -oh 'no-grace-period:[a-z0-9_.]*' "$out" | head -n 1)\"]}/" "$top/hold"
     expect 0 "$kind: a hold that is over" -- "$drover" run "$top/hold" --yes --quiet
     code=0
     count t >/dev/null 2>&1 || code=1

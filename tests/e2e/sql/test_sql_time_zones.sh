@@ -97,7 +97,7 @@ finds_index() {
         purge --table log --where 'age <= 2510' --dry-run
     like_delete log 'age <= 2530 AND kind >= 1'
     expect 0 "$dialect: nothing due" -- purge --table log --where 'other < 0'
-    expect_error 3 "$dialect: an index that is named but does not serve" REFUSED 'allow-scan' -- purge --table log --where 'age % 100 = 1'
+    DROVER_FAULT=plan.light_scan=limit:100 expect_error 3 "$dialect: an index that is named but does not serve" REFUSED 'allow-scan' -- purge --table log --where 'age % 100 = 1'
     like_delete log 'age % 100 = 1' --allow-scan
     submit log 'age <= 2510'
     q "INSERT INTO log VALUES (4000, 2505, 0, 0)"

@@ -8,6 +8,7 @@
 #include "base/url.h"
 #include "data/warning.h"
 #include "engine/plan/builder.h"
+#include "engine/plan/nightly.h"
 #include "engine/request/slices.h"
 #include "jobs/sql/purge/kind.h"
 #include "sql/db/sqldb.h"
@@ -164,7 +165,10 @@ enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selectio
                      !r->is_rehearsed; /* neither routine nor an erasure */
     s->list_columns = json_object_get(r->json, "keys_columns");
     s->allows_triggers = r->allow_triggers;
-    s->allows_scan = r->allow_scan;
+    /* Without an index, a ranking reads the table once for each row, and a list for each slice. */
+    constexpr uint64_t SLICES_OF_LONG_LIST = 250;
+    const uint64_t scans = s->newest != nullptr ? c->rows_total : SLICES_OF_LONG_LIST;
+    s->allows_scan = r->allow_scan || dr_plan_is_scan_light(c, scans);
     s->asks_extent = c->selected != DR_EXTENT_COUNTED || c->is_total_estimated;
     DR_TRY(make_slices(r, s, err));
     if (p->fixed.why == nullptr) {

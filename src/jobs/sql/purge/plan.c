@@ -10,6 +10,7 @@
 
 #include "base/words.h"
 #include "data/consent.h"
+#include "data/decision.h"
 #include "data/warning.h"
 #include "engine/plan/nightly.h"
 #include "engine/plan/walk.h"
@@ -113,16 +114,16 @@ static enum dr_code guard_all_rows(struct dr_plan *p, const struct dr_collection
 static bool may_scan(const struct dr_plan *p, const struct dr_collection *c,
                      const struct dr_sql_survey *f)
 {
-    if (p->request->allow_scan || c->rows_total == 0) {
+    constexpr uint64_t BATCH_ROWS = 1000;
+    const uint64_t scans = f->uses_index ? 1 : c->rows_matched / BATCH_ROWS;
+    if (p->request->allow_scan || c->rows_total == 0 || dr_plan_is_scan_light(c, scans)) {
         return true;
     }
     /* A walk along a unique key needs no consent for a backlog: later nights read no more. */
     if (f->uses_index && f->is_unique && dr_plan_is_nightly(p)) {
         return true;
     }
-    /* In a small table, the server may pass over an index that it has used before. */
-    const bool has_run_before = p->request->earlier_items > 0;
-    return has_run_before && (f->uses_index || c->rows_total <= DR_SQL_SORTED_ROWS_MAX);
+    return p->request->earlier_items > 0 && f->uses_index;
 }
 
 /* Refuses a walk whose every batch would read the whole table. */
@@ -369,9 +370,9 @@ static void warn_of_missing_key(const struct dr_plan *p, const struct dr_sql_sur
                                 struct dr_plan_part *part)
 {
     if (p->request->mask != nullptr) {
-        dr_warn(part->warnings, DR_WARN_INCOMPLETE_UNDO,
-                "without a key: rows are masked one at a time, and a rollback finds "
-                "only those that have not changed since");
+        dr_report_permitted(part->warnings, DR_LOSS_INCOMPLETE_UNDO, "allow_no_key",
+                            "without a key: rows are masked one at a time, and a rollback finds "
+                            "only those that have not changed since");
     } else if (f->serves) {
         dr_warn(part->warnings, DR_WARN_SLOW,
                 "without a key: rows may have to be deleted one at a time");

@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "data/consent.h"
+#include "data/decision.h"
 #include "data/warning.h"
 #include "jobs/sql/purge/kind.h"
 #include "jobs/sql/purge/plan_private.h"
@@ -32,17 +33,17 @@ static void add_command(struct dr_plan *p, struct dr_plan_part *part, struct com
     (void)dr_plan_add_steps(p, &(struct dr_step_source){.count = 1, .step = step, .part = part});
 }
 
-/* Adds the step that waits for the end of the grace period. Warns if that has passed already. */
+/* Adds the step that waits for the end of the grace period. */
 static void add_grace_period(struct dr_plan *p, struct dr_plan_part *part, const char *soft_dropped)
 {
     const int64_t until = dr_sql_purge_of(p->request)->grace_until;
     char date[DATE_BYTES];
     (void)dr_wall_text(until, date, sizeof date);
-    const char *kept = dr_plan_text(p, "kept as %s until %s, then dropped", soft_dropped, date);
     if (until > p->request->planned_at) {
-        dr_plan_add_scope(p, "hold", "%s", kept);
+        dr_plan_add_scope(p, "hold", "kept as %s until %s, then dropped", soft_dropped, date);
     } else {
-        dr_warn(p->warnings, DR_WARN_DATA_AT_RISK, "%s", kept);
+        dr_require_decision(p->warnings, DR_LOSS_DATA_AT_RISK, "no-grace-period", p->target,
+                            "its grace period ended at %s, so it would be dropped at once", date);
     }
     const struct dr_store_command wait = {.action = DR_DO_WAIT_UNTIL, .until = until};
     add_command(p, part,
@@ -152,7 +153,7 @@ enum dr_code dr_sql_purge_plan_table(struct dr_plan *p, const struct dr_collecti
     dr_plan_add_scope(p, "rows", "all of %s%s", p->target,
                       purge->mode == DR_SQL_DROP ? ", and the table itself" : "");
     if (c->sight != DR_SEES_ALL) {
-        dr_warn(p->warnings, DR_WARN_SELECTS_MORE,
+        dr_warn(p->warnings, DR_WARN_TAKES_ALL,
                 "rows that row security hides from this login go too");
     }
     part->strategy = DR_BY_CHUNK_RANGE;
