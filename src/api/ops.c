@@ -11,8 +11,11 @@
 #include "engine/operation/explain.h"
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
+#include "engine/queue/decisions.h"
 #include "engine/queue/outcome.h"
 #include "engine/rollback/rollback.h"
+
+constexpr int DECISIONS_MAX = 1000;
 
 constexpr int OPS_DEFAULT = 50;
 constexpr int OPS_MAX = 200;
@@ -195,16 +198,19 @@ enum dr_code dr_api_retry(struct dr_call *c, struct dr_err *err)
 {
     uint64_t count = 0;
     const char *outcome = nullptr;
+    const json_t *accepted = nullptr;
     int64_t step = 0;
     if (c->json != nullptr) {
         struct dr_jr r;
         dr_jr_init(&r, c->json, "body", err);
         (void)dr_jr_string(&r, "outcome", false, &outcome);
+        (void)dr_jr_array(&r, "accept", false, DECISIONS_MAX, &accepted);
         (void)dr_jr_i64(&r, "step", false, 1, INT64_MAX, &step);
         DR_TRY(dr_jr_finish(&r));
     }
     c->error_source = DR_AT_DATA;
     c->status = MHD_HTTP_ACCEPTED;
+    DR_TRY(dr_queue_record_decisions(queue_of(c), c->op_id, accepted, err));
     DR_TRY(dr_queue_retry(queue_of(c), c->op_id, step, outcome, c->who, &count, err));
     return dr_api_get(c, err);
 }

@@ -9,6 +9,7 @@
 #include "base/redact.h"
 #include "cli/commands/commands.h"
 #include "cli/dispatch/dispatch.h"
+#include "cli/output/decide.h"
 #include "cli/output/output.h"
 #include "cli/setup_private.h"
 #include "cli/work/work.h"
@@ -19,7 +20,8 @@ static enum dr_code run_command(struct dr_cli *c, int argc, const char *const *a
                                 struct dr_args *args, int *exit_out, struct dr_err *err)
 {
     DR_TRY(dr_cli_read_command(c, argc, argv, dr_global_options(), args, err));
-    if (c->command->kind != nullptr || strstr(c->command->args, "JOB") != nullptr) {
+    if (c->command->kind != nullptr || strstr(c->command->args, "JOB") != nullptr ||
+        dr_option_find(c->command->options, "accept") != nullptr) {
         dr_cli_note_line(c, argc, argv);
     }
     if (!dr_args_has(args, "help")) {
@@ -66,7 +68,49 @@ static bool is_json_asked(int argc, const char *const *argv)
     return false;
 }
 
-int dr_cli_main(int argc, const char *const *argv, struct dr_cli_stop *stop, dr_serve_fn *serve)
+struct words {
+    int count;
+    const char *const *at;
+};
+
+/* A copy, with `options` (which may be NULL) after its other options. */
+static struct words copy_words(struct dr_arena *arena, struct words from, const json_t *options)
+{
+    const size_t count = (size_t)from.count + json_array_size(options);
+    const char **copy = dr_arena_array(arena, count + 1, sizeof *copy);
+    const char **to = copy;
+    int i = 0;
+    for (; i < from.count && strcmp(from.at[i], "--") != 0; i++) {
+        *to++ = dr_arena_strdup(arena, from.at[i]);
+    }
+    DR_JSON_EACH (option, options) {
+        *to++ = dr_arena_strdup(arena, json_string_value(option));
+    }
+    for (; i < from.count; i++) {
+        *to++ = dr_arena_strdup(arena, from.at[i]);
+    }
+    *to = nullptr;
+    return (struct words){(int)count, copy};
+}
+
+/* Returns the options that a person has agreed to add, or NULL. */
+static json_t *show_failure(struct dr_cli *c, enum dr_code rc, struct dr_err *err, bool is_json)
+{
+    /* A daemon's output is a log, but it has read no rows before its state is open. */
+    const bool may_quote_rows = c->queue != nullptr && dr_command_is(c->command, "serve");
+    if (!may_quote_rows) {
+        (void)dr_redact_reveal(err);
+    }
+    if (dr_cli_can_ask_decisions(c)) {
+        return dr_cli_ask_decisions(c, &err->cited);
+    }
+    dr_cli_print_failure(c, rc, err, is_json);
+    return nullptr;
+}
+
+/* *decided_out gets the options with which a person wants it run again, or NULL. */
+static int run_once(int argc, const char *const *argv, struct dr_cli_stop *stop, dr_serve_fn *serve,
+                    json_t **decided_out)
 {
     struct dr_err err = {};
     struct dr_args args;
@@ -74,7 +118,6 @@ int dr_cli_main(int argc, const char *const *argv, struct dr_cli_stop *stop, dr_
     static const char *const version_argv[] = {"drover", "version"};
     struct dr_cli c = {.args = &args, .stop = stop, .serve = serve, .log_fd = -1, .turn_fd = -1};
 
-    dr_commands_register();
     dr_cli_choose_colour(is_json_asked(argc, argv));
     dr_cli_choose_line_width();
     if (is_version_asked(argc, argv)) {
@@ -91,17 +134,27 @@ int dr_cli_main(int argc, const char *const *argv, struct dr_cli_stop *stop, dr_
         dr_cli_report_failure(&c, rc != DR_OK && err.msg[0] != '\0' ? err.msg
                                                                     : dr_exit_text(exit_code));
     }
-    if (rc != DR_OK) {
-        /* A daemon's output is a log, but it has read no rows before its state is open. */
-        const bool may_quote_rows = c.queue != nullptr && dr_command_is(c.command, "serve");
-        if (!may_quote_rows) {
-            (void)dr_redact_reveal(&err);
-        }
-        dr_cli_print_failure(&c, rc, &err, is_json_asked(argc, argv));
-    }
+    *decided_out = rc == DR_OK ? nullptr : show_failure(&c, rc, &err, is_json_asked(argc, argv));
     if (dr_policy_has_stragglers()) {
         _exit((int)flush_output((enum dr_exit)exit_code));
     }
     dr_cli_fini(&c);
     return (int)flush_output((enum dr_exit)exit_code);
+}
+
+int dr_cli_main(int argc, const char *const *argv, struct dr_cli_stop *stop, dr_serve_fn *serve)
+{
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_ERR_BYTES);
+    struct words now = {argc, argv};
+    dr_commands_register();
+    for (;;) {
+        /* A run overwrites the passwords in its words. */
+        const struct words typed = copy_words(arena, now, nullptr);
+        DR_AUTO(json) json_t *decided = nullptr;
+        const int exit_code = run_once(now.count, now.at, stop, serve, &decided);
+        if (decided == nullptr) {
+            return exit_code;
+        }
+        now = copy_words(arena, typed, decided);
+    }
 }

@@ -45,11 +45,26 @@ export function render(parent, ...children) {
 
 export const card = (title, ...content) => h('section.card', h('h2', title), content);
 export const figure = (name, value, detail) => h('div', h('small', name), h('strong', value || '–'), h('small', detail));
-const refusalView = ({message, others}) => [h('p', message), others && h('ul', others.map(other => h('li', other)))];
+
+/** The control of `form` that lifts a refusal, as a checkbox beside it. Nothing if the form has none. */
+function decision({key, accept, consequence}, form) {
+  const control = [...form?.elements ?? []].find(each => each.dataset.key === (accept ? 'accept' : key));
+  if (!control) return null;
+  function onclick({target: {checked}}) {
+    if (!accept) control.checked = checked;
+    else control.value = [...control.value.split('\n').filter(name => name && name !== accept), ...checked ? [accept] : []].join('\n');
+  }
+  return h('label.decision', h('input', {type: 'checkbox', onclick}), ` Go on with ${accept ?? control.name}`, consequence && `: ${consequence}`);
+}
+
 /** The message of a refused job has only as many of its causes as fit, so the list takes its place. */
-export const errorNote = error => (error.refusals?.some(refusal => refusal.others)
-  ? h('div.note.bad', {role: 'alert'}, error.refusals.map(refusalView))
-  : h('p.note.bad', {role: 'alert'}, error.message));
+export function errorNote(error, form) {
+  const refusals = error.refusals ?? [];
+  if (!refusals.some(refusal => refusal.others || refusal.accept || decision(refusal, form))) return h('p.note.bad', {role: 'alert'}, error.message);
+  return h('div.note.bad', {role: 'alert'}, refusals.map(refusal =>
+    [h('p', refusal.message), refusal.others && h('ul', refusal.others.map(other => h('li', other))), decision(refusal, form)]));
+}
+
 export const field = (name, input, help) => h('label.field', h('span', name), input, help && h('small', help));
 export const facts = pairs => h('dl.facts', present(pairs.map(pair => pair?.[1] && [h('dt', pair[0]), h('dd', pair[1])])));
 
@@ -84,7 +99,7 @@ export function form(content, buttons, submit) {
     try {
       await submit(event);
     } catch (error) {
-      render(failure, errorNote(error));
+      render(failure, errorNote(error, element));
     }
     element.removeAttribute('aria-busy');
   }

@@ -48,7 +48,9 @@ function optionsEditor({name: kind, command}, hasShardedTables) {
   const options = command.options.filter(option => !option.cli_only).map(option => {
     const required = option.required || (option.required_unless_sharded && !hasShardedTables);
     const asMatch = command.takes_match && option.name === 'filter' && {placeholder: 'COLUMN=VALUE', help: `${option.help}, or status=closed`, type: 'text'};
-    return {...option, ...asMatch, required, input: inputFor({...option, ...asMatch, required})};
+    const input = inputFor({...option, ...asMatch, required});
+    input.dataset.key = option.key ?? '';
+    return {...option, ...asMatch, required, input};
   });
   const name = command.name_key ? inputFor({name: command.name_key, required: true}) : undefined;
   const offers = !command.name_key && offerNames(options);

@@ -166,6 +166,8 @@ static const struct dr_option tune_options[] = {
 static const struct dr_option retry_options[] = {
     {"outcome", "committed|not-committed", "what became of an update's batch, if drover asks",
      .type = DR_OPT_TEXT},
+    {"accept", "NAME", "record a decision that a step has asked for; may be repeated", DR_OPT_TEXT,
+     .is_many = true},
     {},
 };
 static const struct dr_option history_options[] = {DR_OPTIONS_HISTORY, {}};

@@ -8,6 +8,7 @@
 #include "base/shell.h"
 #include "base/words.h"
 #include "cli/options/reword.h"
+#include "cli/output/decide.h"
 #include "cli/output/output.h"
 #include "engine/job/refusals.h"
 #include "engine/operation/show.h"
@@ -122,7 +123,7 @@ static void print_consequences(const struct dr_cli *c, bool has_options)
     }
 }
 
-static void print_command(const struct dr_cli *c, const struct dr_str *options, struct dr_str *line)
+void dr_cli_print_command(const struct dr_cli *c, const struct dr_str *options, struct dr_str *line)
 {
     const char *typed = dr_str_text(&c->line);
     dr_str_addf(line, "%.*s%s%s", (int)c->options_upto, typed, dr_str_text(options),
@@ -146,9 +147,9 @@ static void print_listed(const struct dr_cli *c, const char *message,
     }
     dr_cli_write(dr_str_text(&items), stderr);
     dr_cli_write(dr_str_text(&warnings), stderr);
-    if (options.len > 0 && dr_cli_option_of_key(c->command, "accept") != nullptr) {
+    if (options.len > 0 && dr_option_find(c->command->options, "accept") != nullptr) {
         (void)fputs("\nNothing was changed. This accepts all that can be accepted:\n", stderr);
-        print_command(c, &options, line);
+        dr_cli_print_command(c, &options, line);
     } else if (options.len > 0) {
         (void)fputs("\nNothing was changed. Add the names to \"accept\" in the job.\n", stderr);
     }
@@ -166,18 +167,22 @@ static void print_others(const struct dr_cli *c, const json_t *refusal,
     dr_cli_write(dr_str_text(&lines), stderr);
 }
 
+void dr_cli_print_refusal(const struct dr_cli *c, const json_t *refusal,
+                          const struct dr_cited_keys *cited)
+{
+    char text[DR_ERR_BYTES];
+    (void)print_message(c, DR_REFUSED, dr_json_get_string(refusal, "message"), cited, text);
+    print_others(c, refusal, cited);
+}
+
 /* Leaves `line` empty if the keys belong into a job file. */
 static void print_refusals(const struct dr_cli *c, const struct dr_cited_keys *cited,
                            struct dr_str *line)
 {
-    char text[DR_ERR_BYTES];
     DR_AUTO(str) struct dr_str options = {};
-    for (size_t i = 0; i < json_array_size(c->refusals); i++) {
-        const json_t *refusal = json_array_get(c->refusals, i);
-        if (i > 0) {
-            (void)print_message(c, DR_REFUSED, dr_json_get_string(refusal, "message"), cited, text);
-        }
-        print_others(c, refusal, cited);
+    print_others(c, json_array_get(c->refusals, 0), cited);
+    for (size_t i = 1; i < json_array_size(c->refusals); i++) {
+        dr_cli_print_refusal(c, json_array_get(c->refusals, i), cited);
     }
     if (count_keys(c->refusals) == 0) {
         return;
@@ -185,7 +190,7 @@ static void print_refusals(const struct dr_cli *c, const struct dr_cited_keys *c
     const bool has_options = list_options(c, &options);
     print_consequences(c, has_options);
     if (has_options) {
-        print_command(c, &options, line);
+        dr_cli_print_command(c, &options, line);
     }
 }
 

@@ -9,14 +9,17 @@
 #include "base/fault.h"
 #include "base/json_build.h"
 #include "base/json_scan.h"
+#include "data/consent.h"
 #include "engine/address/address.h"
 #include "engine/archive_registry/registry.h"
 #include "engine/encryption/encryption.h"
+#include "engine/job/undecided.h"
 #include "engine/operation/emptied.h"
 #include "engine/operation/logins.h"
 #include "engine/plan/builder.h"
 #include "engine/privacy/tombstones/record.h"
 #include "engine/queue/children.h"
+#include "engine/queue/decisions.h"
 #include "engine/queue/step_env.h"
 #include "engine/request/reloaded.h"
 #include "sql/db/sqldb_catalog.h"
@@ -61,7 +64,6 @@ int64_t dr_plan_add_child(struct dr_plan *p, const struct dr_child *child)
 
 enum purpose { TO_PREVIEW, TO_RUN_AS_PREVIEWED, TO_RUN };
 
-/* `tuning` replaces the configuration's, unless it is NULL. */
 static enum dr_code prepare(const struct dr_context *context, const json_t *job,
                             const json_t *tuning, int64_t parent_id, enum purpose purpose,
                             struct dr_prepared *out, struct dr_err *err)
@@ -235,6 +237,18 @@ static enum dr_code confirm_store(const struct call *c, const json_t *job,
     return dr_address_compare(&plan, &p->identity, err);
 }
 
+/* *out is the job with the decisions that were made since its parent has begun. */
+static enum dr_code add_decisions(const struct call *c, const json_t *job, json_t **out,
+                                  struct dr_err *err)
+{
+    DR_AUTO(json) json_t *names = json_array();
+    (void)json_array_extend(names, json_object_get(job, "accept"));
+    DR_TRY(dr_queue_decisions(c->queue, c->lease->op_id, names, err));
+    *out = json_copy((json_t *)job);
+    return json_array_size(names) == 0 ? DR_OK
+                                       : dr_json_set(*out, "accept", json_incref(names), err);
+}
+
 /* Plans the job and stores it as a child, and then returns DR_BRAKED. DR_OK if nothing is due.
  * checkpoint.pass counts the children since the step last failed; too many reset it, with
  * DR_CONFLICT. */
@@ -248,7 +262,13 @@ static enum dr_code start_child(const struct call *c, const json_t *job, enum pu
     DR_TRY(text && *text ? dr_json_parse("tuning", text, strlen(text), &tuning, err) : DR_OK);
     const uint64_t limit = dr_json_get_count(tuning, "max_items");
     (void)json_object_del(tuning, "max_items");
-    DR_TRY(prepare(c->context, job, tuning, c->lease->op_id, purpose, &p, err));
+    DR_AUTO(json) json_t *decided = nullptr;
+    DR_TRY(add_decisions(c, job, &decided, err));
+    const enum dr_code rc = prepare(c->context, decided, tuning, c->lease->op_id, purpose, &p, err);
+    if (rc == DR_REFUSED && err->consent == DR_CONSENT_LISTED) {
+        return dr_undecided_fail(c->lease->op_id, p.request->warnings, err);
+    }
+    DR_TRY(rc);
     if (json_is_integer(json_object_get(job, "max_items")) && p.request != nullptr &&
         p.request->max_items == 0) {
         p.request->tuning.max_items = limit; /* jobs with "max_items": 0 share their parent's */

@@ -196,7 +196,7 @@ bool dr_question_needs_acceptance(const json_t *summary)
 {
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_ERR_BYTES);
     const struct dr_warning *w = dr_warnings_first(dr_plan_stored_warnings(summary, arena));
-    while (w != nullptr && w->accept == nullptr) {
+    while (w != nullptr && (w->accept == nullptr || w->is_accepted)) {
         w = w->next;
     }
     return w != nullptr;

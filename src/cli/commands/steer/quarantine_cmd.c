@@ -8,6 +8,7 @@
 #include "cli/state/state.h"
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
+#include "engine/queue/decisions.h"
 #include "engine/queue/neighbours.h"
 #include "engine/queue/outcome.h"
 
@@ -72,6 +73,18 @@ enum dr_code dr_cli_quarantine_list(struct dr_cli *c, int *exit_out, struct dr_e
     return list != nullptr ? dr_cli_put_json(json_incref(list), err) : DR_OK;
 }
 
+static enum dr_code record_decisions(struct dr_cli *c, int64_t op_id, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *names = json_array();
+    const char *name;
+    for (uint32_t i = 0; (name = dr_args_nth(c->args, "accept", i)) != nullptr; i++) {
+        if (json_array_append_new(names, json_string(name)) != 0) {
+            return dr_fail_text(err);
+        }
+    }
+    return dr_queue_record_decisions(c->queue, op_id, names, err);
+}
+
 enum dr_code dr_cli_quarantine_retry(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_op op;
@@ -80,6 +93,7 @@ enum dr_code dr_cli_quarantine_retry(struct dr_cli *c, int *exit_out, struct dr_
     char holder[HOLDER_BYTES];
     DR_TRY(c->word_count > 1 ? dr_cli_id(c, 1, &step_id, err) : DR_OK);
     DR_TRY(dr_cli_op(c, &op, err));
+    DR_TRY(record_decisions(c, op.id, err));
     DR_TRY(dr_queue_retry(c->queue, op.id, step_id, dr_args_text(c->args, "outcome", nullptr),
                           c->who, &count, err));
     if (count > 0 && !dr_queue_is_attended(c->queue, op.id, holder, sizeof holder)) {

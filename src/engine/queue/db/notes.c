@@ -2,6 +2,10 @@
 /* Sentences that steps leave for their operation's report. Any thread. */
 #include "engine/queue/db/queue_private.h"
 
+#include <string.h>
+
+#include "engine/queue/decisions.h"
+
 /* As stored in notes.code. */
 static const char *const code_names[] = {
     [DR_NOTE_PLAIN] = "",
@@ -13,6 +17,8 @@ static const char *const code_names[] = {
     [DR_NOTE_ROUND_TRIPS] = "round_trips",
 };
 #define OVERHEAD_CODES "('fixed_cost', 'missing_index', 'round_trips')"
+static const char decision_code[] = "decision";
+static const char decision_label[] = "accepted: ";
 static const char undo_warning[] = "undo_loss";
 static const char undo_lasting[] = "undo_lasting";
 
@@ -81,6 +87,34 @@ enum dr_code dr_queue_notes(struct dr_queue *q, int64_t op_id, json_t *list, str
     static const char sql[] = "SELECT text FROM notes WHERE op_id=? AND code NOT IN " OVERHEAD_CODES
                               " ORDER BY id DESC LIMIT 100";
     return dr_q_each(&q->r, take_text, list, err, sql, "i", op_id);
+}
+
+enum dr_code dr_queue_record_decisions(struct dr_queue *q, int64_t op_id, const json_t *names,
+                                       struct dr_err *err)
+{
+    struct dr_op op;
+    DR_TRY(dr_queue_op(q, op_id, &op, err));
+    DR_JSON_EACH (name, names) {
+        if (!json_is_string(name)) {
+            return dr_fail(err, DR_INPUT, "accept: expected the names of decisions");
+        }
+        DR_AUTO(free) char *text = dr_asprintf("%s%s", decision_label, json_string_value(name));
+        struct note_work w = {.op_id = op_id, .code = decision_code, .text = text};
+        DR_TRY(dr_q_commit(q, run_note, &w, err));
+    }
+    return DR_OK;
+}
+
+static void take_decision(struct queue_statement *st, void *list)
+{
+    (void)json_array_append_new(list, json_string(dr_q_text(st, 0) + strlen(decision_label)));
+}
+
+enum dr_code dr_queue_decisions(struct dr_queue *q, int64_t op_id, json_t *names,
+                                struct dr_err *err)
+{
+    static const char sql[] = "SELECT text FROM notes WHERE op_id=? AND code=?";
+    return dr_q_each(&q->r, take_decision, names, err, sql, "is", op_id, decision_code);
 }
 
 static void take_overhead(struct queue_statement *st, void *arg)
