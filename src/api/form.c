@@ -70,7 +70,7 @@ void dr_api_add_unit_warnings(const char *kind_name, const json_t *options,
         options != nullptr ? dr_kinds_find(kind_name)->form->options : nullptr;
     for (; o != nullptr && o->name != nullptr; o++) {
         if (dr_option_unit_warning(o, dr_json_get_string(options, o->name), text, sizeof text)) {
-            dr_warn(list, DR_WARN_AMBIGUOUS_INPUT, "%s", text);
+            dr_warn(list, DR_WARN_READ_AS, "%s", text);
         }
     }
 }

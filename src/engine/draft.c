@@ -12,7 +12,6 @@
 #include "base/str.h"
 #include "base/text.h"
 #include "base/words.h"
-#include "base/zone.h"
 #include "store/restore.h"
 
 constexpr size_t NAME_BYTES = 128;
@@ -72,18 +71,18 @@ bool dr_option_unit_warning(const struct dr_option *o, const char *text, char *b
     }
     const unsigned n = (unsigned)count;
     const char *plural = n == 1 ? "" : "s";
-    if (strcmp(name, "grace-period") != 0 || o->type != DR_OPT_DURATION) {
-        (void)snprintf(buf, buf_bytes, "--%s %u means %u %s%s; write %u%s, or another unit (%s)",
-                       name, n, n, unit->name, plural, n, unit->suffix, unit->others);
-        return true;
-    }
-    struct dr_zone zone;
-    char until[DR_ZONE_TIME_BYTES];
-    dr_zone_here(&zone);
-    (void)dr_zone_time_text(&zone, dr_wall_now() + (int64_t)n * DR_SECOND_MS, until, sizeof until);
-    (void)snprintf(buf, buf_bytes, "--%s %u means %u second%s, until %s; for days write %ud", name,
-                   n, n, plural, until, n);
+    (void)snprintf(buf, buf_bytes, "--%s %u means %u %s%s; write %u%s, or another unit (%s)", name,
+                   n, n, unit->name, plural, n, unit->suffix, unit->others);
     return true;
+}
+
+/* Somebody who means 7 days would lose the table after 7 seconds. The token server's option of this
+ * name is in seconds by its specification. */
+static bool needs_unit(const struct dr_option *o, const char *text)
+{
+    uint64_t count = 0;
+    return strcmp(o->name, "grace-period") == 0 && o->type == DR_OPT_DURATION && !o->is_optparse &&
+           dr_is_bare_number(text) && dr_option_parse_number(o, text, &count) && count > 0;
 }
 
 static json_t *real_of(const char *text)
@@ -167,6 +166,10 @@ enum dr_code dr_draft_give(json_t *given, const struct dr_option *o, const char 
     }
     if (o->type != DR_OPT_FLAG && !takes_any_bytes(o) && !dr_is_utf8(text, strlen(text))) {
         return dr_fail(err, DR_INPUT, "%s: the value is not valid UTF-8; convert it", name);
+    }
+    if (needs_unit(o, text)) {
+        return dr_fail(err, DR_INPUT, "%s %s has no unit; write %sd for days, or %ss for seconds",
+                       name, text, text, text);
     }
     if (o->type == DR_OPT_JSON) {
         const enum dr_code rc = dr_json_parse(name, text, strlen(text), &value, err);

@@ -3,6 +3,7 @@
 #include "adapters/opensearch/opensearch_private.h"
 #include "base/redact.h"
 #include "data/consent.h"
+#include "data/decision.h"
 
 constexpr int REHEARSED_MAX = 50;
 
@@ -134,10 +135,12 @@ enum dr_code search_store_check_undo(void *impl, const struct dr_range *range,
     const bool may_be_blocked = check->is_recreated || is_unlocked(s, index);
     const bool is_expected =
         rc == DR_OK || (may_be_blocked && (rc == DR_READONLY || rc == DR_FULL));
-    dr_warn(is_expected ? nullptr : check->warnings,
-            rc == DR_REFUSED  ? DR_WARN_INCOMPLETE_UNDO
-            : rc == DR_DENIED ? DR_WARN_MISSING_PRIVILEGE
-                              : DR_WARN_NOT_CHECKED,
-            "the trial of the undo failed: %s", why.msg);
+    if (rc == DR_REFUSED) {
+        dr_report_permitted(check->warnings, DR_LOSS_INCOMPLETE_UNDO, "allow_misfits",
+                            "the trial of the undo failed: %s", why.msg);
+    } else if (!is_expected) {
+        dr_warn(check->warnings, rc == DR_DENIED ? DR_WARN_MISSING_PRIVILEGE : DR_WARN_NOT_CHECKED,
+                "the trial of the undo failed: %s", why.msg);
+    }
     return DR_OK;
 }

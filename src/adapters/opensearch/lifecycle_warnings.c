@@ -176,10 +176,10 @@ enum dr_code search_lifecycles_warn_plan(struct search_lifecycles *all, json_t *
         }
     }
     for (const struct group *g = due; g != nullptr; g = g->next) {
-        dr_warn(warnings, DR_WARN_INCOMPLETE_UNDO, "%s", describe_due(s, g));
+        dr_warn(warnings, DR_WARN_ABOUT_UNDO, "%s", describe_due(s, g));
     }
     for (const struct group *g = unmanaged; g != nullptr; g = g->next) {
-        dr_warn(warnings, DR_WARN_INCOMPLETE_UNDO,
+        dr_warn(warnings, DR_WARN_ABOUT_UNDO,
                 "%s %s delete a restored index at once, so a rollback does not put %s under it",
                 describe_policy(s, &g->verdict), would_or_might(&g->verdict),
                 describe_indices(s, g));

@@ -7,13 +7,15 @@
  * A clause on a field that other indices map differently goes to drift.c. */
 #include "adapters/opensearch/description/pasted.h"
 #include "adapters/opensearch/opensearch_private.h"
+#include "data/decision.h"
 
 #define BY_FIELD                                                                                   \
     "term terms range prefix wildcard regexp fuzzy match match_phrase match_phrase_prefix "        \
     "match_bool_prefix geo_distance geo_bounding_box"
 #define OPTIONS "boost _name distance distance_type validation_method ignore_unmapped"
-#define WARN_IF(is_loose, c, ...)                                                                  \
-    (void)dr_warn((is_loose) ? (c)->how->warnings : nullptr, DR_WARN_SELECTS_MORE, __VA_ARGS__)
+#define ASK_IF(is_loose, c, ...)                                                                   \
+    dr_require_decision((is_loose) ? (c)->how->warnings : nullptr, DR_LOSS_SELECTS_MORE,           \
+                        "loose-query", nullptr, __VA_ARGS__)
 
 struct context {
     struct search_store *store;
@@ -52,13 +54,13 @@ static bool compares_whole_values(const char *type)
 static void warn_of_field(const struct context *c, const char *type, const char *path,
                           const json_t *field)
 {
-    WARN_IF(search_has_type(field, SEARCH_TEXTS) && strcmp(type, "exists") != 0, c,
-            "%s is a text field, so %s also finds values that only share words", path, type);
-    WARN_IF(c->is_negated && field == nullptr, c,
-            "some indices lack the field %s, so must_not spares none of their documents", path);
-    WARN_IF(c->is_negated && dr_json_at(field, "ignore_above") != nullptr &&
-                !dr_is_listed(type, "term terms"),
-            c, "%s leaves out long values, so must_not does not spare their documents", path);
+    ASK_IF(search_has_type(field, SEARCH_TEXTS) && strcmp(type, "exists") != 0, c,
+           "%s is a text field, so %s also finds values that only share words", path, type);
+    ASK_IF(c->is_negated && field == nullptr, c,
+           "some indices lack the field %s, so must_not spares none of their documents", path);
+    ASK_IF(c->is_negated && dr_json_at(field, "ignore_above") != nullptr &&
+               !dr_is_listed(type, "term terms"),
+           c, "%s leaves out long values, so must_not does not spare their documents", path);
     if (field == nullptr && c->how->hold != nullptr && !c->is_negated) {
         (void)search_note(c->how->notes, c->index->name, DR_WARN_REMARK,
                           "no document has the field %.150s, by which %s selects", path,
@@ -274,10 +276,9 @@ static enum dr_code visit_text_search(const struct context *c, const char *type,
         DR_AUTO(free) char *path = dr_strndup(boosted, strcspn(boosted, "^"));
         DR_TRY(check_searched_field(c, type, path, drifted));
     }
-    WARN_IF(c->how->warnings != nullptr && !dr_opensearch_is_explicit(text), c,
-            "%s may find any of its words, in several fields; look at a --sample", type);
-    WARN_IF(strstr(text, "now") != nullptr, c,
-            "in a query_string, now moves on while the job runs");
+    ASK_IF(c->how->warnings != nullptr && !dr_opensearch_is_explicit(text), c,
+           "%s may find any of its words, in several fields; look at a --sample", type);
+    ASK_IF(strstr(text, "now") != nullptr, c, "in a query_string, now moves on while the job runs");
     DR_TRY(check_syntax(c, text, drifted));
     if (json_object_size(drifted) == 0) {
         return DR_OK;
@@ -331,10 +332,10 @@ static enum dr_code visit(struct context c, json_t *clause)
         DR_TRY(search_use_field(c.index, c.nested, c.how->fields, &field));
         (void)json_object_set(body, "ignore_unmapped", json_boolean(field == nullptr));
     }
-    WARN_IF(dr_json_at(body, "should") != nullptr &&
-                dr_json_at(body, "minimum_should_match") == nullptr &&
-                (dr_json_at(body, "must") != nullptr || dr_json_at(body, "filter") != nullptr),
-            &c, "beside must or filter, should restricts nothing; add \"minimum_should_match\": 1");
+    ASK_IF(dr_json_at(body, "should") != nullptr &&
+               dr_json_at(body, "minimum_should_match") == nullptr &&
+               (dr_json_at(body, "must") != nullptr || dr_json_at(body, "filter") != nullptr),
+           &c, "beside must or filter, should restricts nothing; add \"minimum_should_match\": 1");
     DR_JSON_MEMBERS (name, inner, body) {
         if (!dr_is_listed(name, "must filter should must_not mustNot query queries")) {
             continue;

@@ -12,6 +12,7 @@
 #include "base/fault.h"
 #include "base/json_build.h"
 #include "base/words.h"
+#include "data/decision.h"
 #include "data/warning.h"
 
 #define CONTENT "123456789"
@@ -79,13 +80,10 @@ static const char *storage_class(const json_t *facts)
     return class == nullptr ? "STANDARD" : class;
 }
 
-/* A hint, because the job would show it every night. */
-static void note_limit(const struct rehearsal *r, const char *text)
+static void note_limit(const struct rehearsal *r, const char *topic, const char *text)
 {
-    struct dr_warning *w = dr_warn(r->warnings, DR_WARN_INCOMPLETE_UNDO, "this server %s", text);
-    if (w != nullptr) {
-        w->is_hint = true;
-    }
+    dr_require_decision(r->warnings, DR_LOSS_INCOMPLETE_UNDO, topic, nullptr, "this server %s",
+                        text);
 }
 
 static bool is_rejection(enum dr_code rc)
@@ -100,7 +98,7 @@ static enum dr_code rehearse(const struct rehearsal *r, struct dr_err *err)
     DR_AUTO(json) json_t *facts = make_facts(example, true);
     DR_AUTO(json) json_t *today = nullptr;
     enum dr_code rc = try_copy(r, facts, &today, err);
-    const bool lacks_tags = is_rejection(rc), ignores_tags = rc == DR_CONFLICT;
+    const bool lacks_tags = is_rejection(rc);
     if ((lacks_tags || rc == DR_DENIED) &&
         json_object_size(json_object_get(example, "tags")) == 0) {
         (void)json_object_clear(json_object_get(facts, "tags"));
@@ -114,19 +112,18 @@ static enum dr_code rehearse(const struct rehearsal *r, struct dr_err *err)
     dr_fault_point("objects.rehearsed");
     rc = write_scratch(r, facts, true, err);
     if (rc == DR_OK) {
-        note_limit(r, "has no conditional writes, so a rollback can overwrite an object that is "
-                      "written at the same moment");
+        note_limit(r, "no-conditional-writes",
+                   "has no conditional writes, so a rollback can overwrite an object that is "
+                   "written at the same moment");
     }
-    if (ignores_tags) { /* objects other than the example may have some */
-        dr_warn(r->warnings, DR_WARN_INCOMPLETE_UNDO,
-                "this server ignores the tags of a write, so objects come back without any");
-    } else if (lacks_tags) {
-        note_limit(r, "does not store tags with a write, so objects come back without any");
+    if (lacks_tags) { /* objects other than the example may have some */
+        note_limit(r, "tags-lost",
+                   "does not store tags with a write, so objects come back without any");
     }
     if (strcmp(storage_class(facts), storage_class(today)) != 0) {
-        note_limit(
-            r,
-            "does not accept the objects' storage class, so they come back in its default class");
+        dr_warn(r->warnings, DR_WARN_ABOUT_UNDO,
+                "this server does not accept the objects' storage class, so they come back in its "
+                "default class");
     }
     return rc == DR_EXISTS ? DR_OK : rc;
 }

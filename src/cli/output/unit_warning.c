@@ -14,7 +14,7 @@ void dr_cli_add_unit_warnings(const struct dr_cli *c, struct dr_request *r)
     char text[DR_UNIT_WARNING_BYTES];
     for (uint32_t i = 0; i < c->args->given_count; i++) {
         if (dr_cli_unit_warning(&c->args->given[i], text, sizeof text)) {
-            dr_warn(r->warnings, DR_WARN_AMBIGUOUS_INPUT, "%s", text);
+            dr_warn(r->warnings, DR_WARN_READ_AS, "%s", text);
         }
     }
 }

@@ -5,6 +5,7 @@
 #include "base/named.h"
 #include "base/suggest.h"
 #include "base/url.h"
+#include "data/decision.h"
 #include "data/warning.h"
 #include "engine/request/protect.h"
 #include "sql/db/script.h"
@@ -148,10 +149,11 @@ static void warn_of_unmatched(struct dr_request *r, const struct dr_protect *pro
         DR_AUTO(json) json_t *misspelt = meant == nullptr ? nullptr : json_pack("[O]", pattern);
         (void)search_named_stores(misspelt);
         if (json_array_size(misspelt) > 0 && (is_listed || r->is_dry_run)) {
-            dr_warn(r->warnings, DR_WARN_IDLE_GUARD,
-                    "\"%s\" under \"protect\" matches nothing here; if it means %s, correct the "
-                    "configuration",
-                    json_string_value(pattern), meant);
+            dr_require_decision(
+                r->warnings, DR_LOSS_IDLE_GUARD, "unmatched-protect", json_string_value(pattern),
+                "\"%s\" under \"protect\" matches nothing here; if it means %s, correct the "
+                "configuration",
+                json_string_value(pattern), meant);
         } else if (is_listed && meant == nullptr) {
             dr_warn(r->warnings, DR_WARN_UNUSED_GUARD,
                     "\"%s\" under \"protect\" matches nothing in this store",

@@ -53,7 +53,7 @@ void dr_request_check_spelling(struct dr_request *r)
             continue;
         }
         const struct dr_warning *w =
-            dr_warn(r->warnings, DR_WARN_AMBIGUOUS_INPUT,
+            dr_warn(r->warnings, DR_WARN_READ_AS,
                     "the text given with ‹%s› has %s and is used exactly so; retype it "
                     "unless it is stored that way",
                     key, found);

@@ -10,6 +10,7 @@
 #include "base/words.h"
 #include "data/age.h"
 #include "data/consent.h"
+#include "data/decision.h"
 #include "data/warning.h"
 #include "engine/encryption/encryption.h"
 #include "engine/operation/mask_key.h"
@@ -335,10 +336,11 @@ static enum dr_code tell_shorter_age(const struct planner *g, const char *folder
         rows += is_aged ? files.at[i]->rows : 0;
     }
     if (rows > 0) {
-        dr_warn(g->plan->warnings, DR_WARN_DATA_AT_RISK,
-                "the cold tier has %s rows of %s that are older than %s; they will be removed too, "
-                "unless a legal hold keeps them",
-                dr_plan_count_text(g->plan, rows), folder, g->settings->keep);
+        dr_require_decision(
+            g->plan->warnings, DR_LOSS_DATA_AT_RISK, "shorter-tier-age", folder,
+            "the cold tier has %s rows of %s that are older than %s; they will be removed too, "
+            "unless a legal hold keeps them",
+            dr_plan_count_text(g->plan, rows), folder, g->settings->keep);
     }
     return DR_OK;
 }
@@ -453,7 +455,7 @@ static void describe(const struct planner *g)
     tell_hidden_columns(g);
     if (!span.is_forever && age != nullptr && age->oldest_overdue > 0 &&
         age->oldest_overdue / DR_SECOND_MS < dr_age_cutoff_s(age, span)) {
-        dr_warn(p->warnings, DR_WARN_DATA_AT_RISK,
+        dr_warn(p->warnings, DR_WARN_READ_AS,
                 "some selected rows are older than %s already, and will not stay in the cold tier",
                 g->keep);
     }

@@ -336,7 +336,7 @@ enum dr_code table_plan_for_node(struct dr_plan *plan, struct dr_err *err)
         const json_t *named = dr_record_find(nodes, "name", job->named);
         const bool is_stale = dr_json_get_flag(named, "is_stale");
         if (dr_json_get_flag(named, "is_former_silent")) {
-            dr_warn(plan->warnings, DR_WARN_DATA_AT_RISK,
+            dr_warn(plan->warnings, DR_WARN_AFFECTS_APPLICATION,
                     "the former router does not answer; if it returns as a separate database, it "
                     "can change the live rows until you run DROP TABLE %s there",
                     p.table);

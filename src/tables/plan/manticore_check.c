@@ -153,7 +153,7 @@ static enum dr_code check_node_ports(struct table_plan_planner *p, uint32_t node
                 : ". Shards that are too large for --write-pause-ms get a cluster of their own");
     }
     if (ports > 0 && added->back > 0 && with_rollback > ports) {
-        dr_warn(p->plan->warnings, DR_WARN_INCOMPLETE_UNDO,
+        dr_warn(p->plan->warnings, DR_WARN_ABOUT_UNDO,
                 "a rollback may need %zu replication ports on %s, which has %zu", with_rollback,
                 n->name, ports);
     }

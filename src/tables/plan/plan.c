@@ -252,7 +252,7 @@ static void describe_nodes(const struct table_plan_planner *p, struct dr_str *ou
                     node->is_alive ? ""
                                    : ", does not answer: its copies are made anew from others");
         if (node->is_leaving && !node->is_alive) {
-            dr_warn(p->plan->warnings, DR_WARN_DATA_AT_RISK,
+            dr_warn(p->plan->warnings, DR_WARN_AFFECTS_APPLICATION,
                     "node %s is given up; if it returns, keep applications away from it until "
                     "drover cleanup --leftovers has emptied it, or their writes can be lost",
                     node->name);

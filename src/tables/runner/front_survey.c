@@ -147,7 +147,7 @@ enum dr_code fleet_fronts_survey(const json_t *request, json_t *survey, struct d
     if (has_new_front) {
         (void)json_object_set_new(survey, "limits", json_array()); /* NULL fails at the first one */
         v.limits = json_object_get(survey, "limits");
-        dr_warn(v.warnings, DR_WARN_DATA_AT_RISK,
+        dr_warn(v.warnings, DR_WARN_AFFECTS_APPLICATION,
                 "a dump of a router has none of the rows of %s; back "
                 "up the nodes (docs/guides/fronts.md)",
                 v.id.table);

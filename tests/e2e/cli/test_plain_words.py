@@ -63,6 +63,7 @@ def a_restore_and_rejected_rows_are_plain(s):
 
 @case
 def a_refused_scan_is_plain(s):
+    s.env["DROVER_FAULT"] = "plan.light_scan=limit:100"
     must_be_plain(s, "sql purge --url sqlite:app.db --table events --yes --where", "note = 'note 7'", code=3)
 
 
@@ -117,7 +118,7 @@ def a_bare_duration_warns_unless_the_name_has_its_unit(s):
 
     def warnings(options):
         plan = s.json(f"{drop} {options}")
-        return [each["message"] for each in plan["warnings"] if each["code"] == "ambiguous_input"]
+        return [each["message"] for each in plan["warnings"] if each["code"] == "read_as"]
 
     for options, advice in ("--grace-period 7", "7d"), ("--grace-period 1d --max-delay 10", "10ms"):
         same([advice in text for text in warnings(options)], [True], options)

@@ -19,11 +19,8 @@ expect 4 "a mistake names the option" '--batch-max: ' -- drop --batch-max 2M --d
 touch "$top/a.db"
 expect 0 "a table" -- "$drover" table create logs --columns 'id BIGINT PRIMARY KEY' --shards 2 --rf 1 \
     --node "sqlite:$top/a.db" --give-up 5m --yes
-bare='^warning: --grace-period 7\b.*\b7d\b'
-expect 0 "a bare hold in the plan" "$bare" -- "$drover" table drop logs --grace-period 7 --dry-run
+expect 4 "a grace period needs a unit" '7d' -- "$drover" table drop logs --grace-period 7 --yes
 hold_s='[.step_list[].query | fromjson | .hold_s // empty]'
-expect_json 0 "is in seconds" "$hold_s == [7]" -- "$drover" table drop logs --grace-period 7 --dry-run
-expect 3 "and named before the question" "$bare" -- "$drover" table drop logs --grace-period 7
 expect_json 0 "a hold with a unit" "$hold_s == [604800]" -- "$drover" table drop logs --grace-period 1w --dry-run
 holds "needs no warning" '.warnings == []'
 expect 0 "a bare age" '^warning: --older-than 30\b.*\b30s\b' -- "$drover" cleanup --older-than 30 --dry-run

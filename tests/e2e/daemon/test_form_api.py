@@ -62,7 +62,7 @@ def test_a_form_is_read_like_a_command(folder):
     with serving(folder) as call:
         for span, count in (("90", 1), ("90s", 0)):
             plan = call("/plans", {"kind": "sql.purge", "options": {**options, "run-time": span, "rate": "5k"}})
-            check.same([w["code"] for w in plan["warnings"]].count("ambiguous_input"), count, f"warnings about {span}")
+            check.same([w["code"] for w in plan["warnings"]].count("read_as"), count, f"warnings about {span}")
         for name in (["-"], 7):
             check.same(call("/plans", {"kind": "sql.run", "name": name, "options": {"url": options["url"]}}), 400, name)
 

@@ -250,7 +250,7 @@ def only_a_hold_on_the_same_person_delays_an_early_task(site):
 @case("sqlite")
 def only_the_values_of_erased_people_are_sent(site):
     shop = Outside(site, early=True)
-    assert "incomplete_undo" in json.dumps(shop.subject("erase", "id=1", "--dry-run"))
+    assert "about_undo" in json.dumps(shop.subject("erase", "id=1", "--dry-run"))
     shop.subject("erase", "email=family@x", "email=bob@x", code=BLOCKED)
     assert shop.verdict(shop.subject("erase", "id=3")["id"]) == (False, None), shop.told()
     shop.purge("users", "id = 1")

@@ -31,7 +31,7 @@ def hold_warnings(site, name, expression=None):
 
 
 def undo_warnings(site, *words, **how):
-    return [one["message"] for one in site.plan(*words, **how)["warnings"] if one["code"] == "incomplete_undo"]
+    return [one["message"] for one in site.plan(*words, **how)["warnings"] if one["code"] == "about_undo"]
 
 
 def printed_request(text):

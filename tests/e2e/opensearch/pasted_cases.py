@@ -62,14 +62,15 @@ def a_pasted_query_deletes_what_its_clauses_select(site):
 
 
 @case("opensearch")
-def the_job_has_the_clause_and_the_plan_warns_of_a_page_size(site):
+def the_job_has_the_clause_and_a_page_size_needs_a_decision(site):
     before = create(site)
     for text in ("tenant:acme status:closed", "not tenent: acme", "NOT tenent:acme", '{"term": {"tenant": "acme"}',
                  "GET other/_search?q=tenant:acme", json.dumps({"query": ACME, "max_docs": 1})):
         site.purge("--query", text, code=INPUT)
     same(site.documents(), before)
-    same((site.warnings(query={"query": ACME}), site.warnings(query={"query": ACME, "size": 1})),
-         (set(), {"selects_more"}))
+    same(site.warnings(query={"query": ACME}), set())
+    site.purge(query={"query": ACME, "size": 1}, code=REFUSED)
+    same(site.warnings("--accept", "size-ignored", query={"query": ACME, "size": 1}), {"selects_more"})
     job = {"kind": "opensearch.purge", "store": site.url, "index": site.name, "query": "tenant : acme"}
     (site.folder / "job.json").write_text(json.dumps(job))
     assert '{"match":{"tenant":"acme"}}' in site.drover("plan", site.folder / "job.json").stdout

@@ -69,14 +69,15 @@ def bad_input_deletes_nothing(site):
 
 
 @case()
-def loose_queries_get_a_warning(site):
+def loose_queries_need_a_decision(site):
     site.create()
     site.create({"1": {"other": 1}}, f"{site.name}-older")
     for query in ({"match": {"email": "user1"}}, {"bool": {"filter": TENANT, "should": {"ids": {"values": ["1"]}}}},
                   {"query_string": {"query": r'email.keyword:"a:b" OR at:[2020-01-02T03:04:05Z TO 2021] OR /a:b/'}}):
-        assert "selects_more" in site.warnings(query=query), query
+        site.purge(query=query, code=REFUSED)
+        assert "selects_more" in site.warnings("--accept", "loose-query", query=query), query
     spared = {"bool": {"must_not": TENANT}}
-    assert "selects_more" in site.warnings(query=spared, index=f"{site.name}*")
+    assert "selects_more" in site.warnings("--accept", "loose-query", query=spared, index=f"{site.name}*")
     same(site.warnings(query=spared), set())
 
 

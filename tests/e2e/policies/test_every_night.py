@@ -201,7 +201,7 @@ def an_earlier_run_does_not_excuse_every_whole_table(db, data):
         job = "sql", "purge", "--url", db.url, "--table", f"w{n}", *selection
         run_drover(data, *job, "--yes")
         db.sql(f"DELETE FROM wanted; UPDATE w{n} SET at = {OLD} + 1;")
-        assert "data_at_risk" in run_drover(data, *job, "--dry-run", "--json", code=code).stdout or code == REFUSED
+        assert "takes_all" in run_drover(data, *job, "--dry-run", "--json", code=code).stdout or code == REFUSED
 
 
 def a_policy_recalls_its_size_after_empty_nights(db, data):
@@ -260,7 +260,7 @@ def an_age_that_empties_a_folder_says_so(variables, data):
     place = Objects(variables, "logs", None)
     place.put({1: OLD})
     job = *command_of(place), "--older-than", "0", "--dry-run", "--json"
-    until(lambda: "data_at_risk" in run_drover(data, *job).stdout)
+    until(lambda: "takes_all" in run_drover(data, *job).stdout)
     run = run_drover(data, *job[:-2], "--yes", "--quiet", "--json")
     assert json.loads(run.stdout)["emptied"] and "logs/" in run.stderr and not place.ids(), run
 

@@ -93,10 +93,11 @@ class Site:
     def purge(self, *words, **how):
         return self.drover("s3", "purge", "--url", f"s3://{self.bucket}", "--prefix", "a", "--yes", *words, **how)
 
-    def plan(self):
+    def plan(self, *accepted):
         """Whether a plan that is saved was rehearsed, and the codes of its warnings."""
         job = pathlib.Path(self.data + ".json")
-        job.write_text(json.dumps({"kind": "s3.purge", "store": f"s3://{self.bucket}", "prefixes": ["a"]}))
+        job.write_text(json.dumps({"kind": "s3.purge", "store": f"s3://{self.bucket}", "prefixes": ["a"],
+                                   "accept": accepted}))
         plan = json.loads(run_drover(f"{self.data}.{next(numbers)}", "plan", job, "--save", "--json",
                                      variables=self.variables).stdout)
         same("undo_untested" in plan, not plan["rehearsed"])
@@ -147,15 +148,16 @@ def checksums_etags_and_classes_come_back(s):
 def a_server_without_conditions_and_checksums_takes_objects_and_archives(s):
     s.put_parts("a/one-part", 1)
     s.refuse = lambda _, headers: any(name.startswith(("if-", "x-amz-checksum")) for name in headers) and (501, "")
-    same(s.plan(), (True, ["incomplete_undo"]))
-    s.round_trip("--archive", "s3://vault/plain")
+    s.purge(code=REFUSED)
+    same(s.plan("no-conditional-writes"), (True, ["incomplete_undo"]))
+    s.round_trip("--accept", "no-conditional-writes", "--archive", "s3://vault/plain")
 
 
 @case
 def an_ignored_condition_is_reported_and_overwrites_nothing(s):
     s.ignored = ["if-none-match"]
-    same(s.plan(), (True, ["incomplete_undo"]))
-    s.purge()
+    s.purge(code=REFUSED)
+    s.purge("--accept", "no-conditional-writes")
     s.send("PUT", "a/1", b"newer")
     same(json.loads(s.drover("rollback", "1", "--yes", code=BLOCKED).stdout)["items"]["conflicts"], 1)
     same(s.send("GET", "a/1")[1], b"newer")
@@ -166,7 +168,7 @@ def an_ignored_condition_is_reported_and_overwrites_nothing(s):
 @case
 def the_name_of_a_tier_is_not_sent_back(s):
     s.edit = lambda path: {} if path.endswith(SCRATCH) else {"x-amz-storage-class": "WARM"}
-    same(s.plan(), (True, ["incomplete_undo"]))
+    same(s.plan(), (True, ["about_undo"]))
     s.round_trip(headers=["x-amz-checksum-sha256"])
 
 
@@ -187,10 +189,11 @@ def a_server_that_loses_tags_is_refused_if_the_objects_have_some(s):
 
 
 @case
-def lost_tags_are_a_warning_if_the_first_object_has_none(s):
+def lost_tags_need_a_decision_if_the_first_object_has_none(s):
     s.ignored = ["x-amz-tagging"]
     s.send("DELETE", "a/0", query={"tagging": ""})
-    assert "tags" in s.purge().stderr
+    s.purge(code=REFUSED)
+    s.purge("--accept", "tags-lost")
 
 
 @case

@@ -159,7 +159,7 @@ def the_daemon_guards_and_answers_alike(site):
         night(site, purge(site), 2, 8)
         night(site, purge(site), 10, code=REFUSED)
         op = ask_json(port, "/operations", {**job, "whole_collection": True})
-        assert "data_at_risk" in [warning["code"] for warning in op["plan_warnings"]], op
+        assert "takes_all" in [warning["code"] for warning in op["plan_warnings"] if not warning["hint"]], op
         until(lambda: ask_json(port, f"/operations/{op['id']}")["emptied"] == ["main.t"])
         same([each["emptied"] for each in ask_json(port, "/operations")["operations"]], [["main.t"], []])
 

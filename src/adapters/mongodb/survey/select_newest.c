@@ -21,11 +21,11 @@ static enum dr_code warn_of_order(struct mongodb_scope *c, const struct mongodb_
                             "collation put it among the newest"
                           : nullptr;
     return why == nullptr ? DR_OK
-                          : mongodb_scope_warn(c,
-                                               dr_warning_json(DR_WARN_AMBIGUOUS_INPUT,
-                                                               json_sprintf("%s of %s %s", field,
-                                                                            c->s->coll.ns, why)),
-                                               err);
+                          : mongodb_scope_warn(
+                                c,
+                                dr_warning_json(DR_WARN_READ_AS, json_sprintf("%s of %s %s", field,
+                                                                              c->s->coll.ns, why)),
+                                err);
 }
 
 static enum dr_code guard(struct mongodb_scope *c, struct dr_err *err)

@@ -9,6 +9,7 @@
 #include "adapters/mongodb/cluster/cluster.h"
 #include "adapters/mongodb/survey/select_private.h"
 #include "base/json_build.h"
+#include "data/decision.h"
 #include "data/warning.h"
 
 /* "042" and "+42" are only text. */
@@ -78,7 +79,8 @@ enum dr_code mongodb_warn_of_spellings(struct mongodb_scope *c, const struct mon
         json_t *text = json_sprintf("the collation of %s ignores case or other differences, so a "
                                     "tenant's value also selects other spellings",
                                     c->s->coll.ns);
-        return mongodb_scope_warn(c, dr_warning_json(DR_WARN_SELECTS_MORE, text), err);
+        return mongodb_scope_warn(
+            c, dr_decision_json(DR_LOSS_SELECTS_MORE, "other-spellings", c->s->coll.ns, text), err);
     }
     return DR_OK;
 }

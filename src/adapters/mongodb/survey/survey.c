@@ -280,7 +280,7 @@ static enum dr_code fill_sharded(struct work *w, const struct mongodb_use *use, 
     }
     DR_TRY(mongodb_survey_chunks(w->s, &request, w->survey->arena, to, warnings, err));
     if (w->may_drop && to->chunk_count > MONGODB_PLACED_CHUNKS_MAX) {
-        dr_warn(warnings, DR_WARN_INCOMPLETE_UNDO,
+        dr_warn(warnings, DR_WARN_ABOUT_UNDO,
                 "it has too many chunks for a rollback to restore chunks and zones");
     }
     if (use == nullptr) {

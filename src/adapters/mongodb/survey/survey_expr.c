@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "adapters/mongodb/survey/survey_private.h"
+#include "data/decision.h"
 #include "data/warning.h"
 
 constexpr int FIELDS_MAX = 8;
@@ -63,11 +64,12 @@ enum dr_code mongodb_warn_of_missing(struct mongodb_store *s,
         lacking.query = query;
         DR_TRY(mongodb_use_choose(s, &lacking, &use, err));
         if (use.matched > 0) {
-            dr_warn(warnings, DR_WARN_SELECTS_MORE,
-                    "$expr also selects documents that lack %s: %s%s; require {$exists: true} "
-                    "to keep them",
-                    f.name[i], use.sampled > 0 ? "about " : "",
-                    dr_human_count(use.matched, number, sizeof number));
+            dr_require_decision(
+                warnings, DR_LOSS_SELECTS_MORE, "missing-field", f.name[i],
+                "$expr also selects documents that lack %s: %s%s; require {$exists: true} "
+                "to keep them",
+                f.name[i], use.sampled > 0 ? "about " : "",
+                dr_human_count(use.matched, number, sizeof number));
         }
     }
     return DR_OK;

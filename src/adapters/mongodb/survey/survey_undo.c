@@ -5,6 +5,7 @@
 #include "adapters/mongodb/filter/filter.h"
 #include "adapters/mongodb/survey/survey.h"
 #include "adapters/mongodb/survey/survey_private.h"
+#include "data/decision.h"
 #include "data/warning.h"
 
 constexpr int64_t SEARCH_MS = 5000;
@@ -124,13 +125,16 @@ enum dr_code mongodb_check_undo(void *impl, const struct dr_range *range,
             dr_asprintf("a rollback needs the privilege %s, which the login lacks; grant it, or "
                         "give up the rollback with --irreversible",
                         p.missing);
-        dr_warn(check->warnings, DR_WARN_INCOMPLETE_UNDO, "%s", lack);
         /* A login that only reads can still show the plan. */
         const char *action = range->mask != nullptr ? "update" : "remove";
         if (!mongodb_login_may_here(p.s, p.login, action)) {
+            dr_warn(check->warnings, DR_WARN_MISSING_PRIVILEGE, "%s", lack);
             dr_warn(check->warnings, DR_WARN_MISSING_PRIVILEGE,
                     "the real run needs the privilege %s (role readWrite)", action);
-        } else if (!p.is_in_doubt) {
+        } else if (p.is_in_doubt) {
+            dr_require_decision(check->warnings, DR_LOSS_INCOMPLETE_UNDO, "unproven-undo",
+                                range->collection, "%s", lack);
+        } else {
             rc = dr_fail(err, DR_REFUSED, "%s: %s", range->collection, lack);
         }
     }

@@ -2,6 +2,7 @@
 /* Takes the query out of a request body. A key is dropped only if it is known not to change which
  * documents match. Pure. */
 #include "adapters/opensearch/description/pasted_private.h"
+#include "data/decision.h"
 
 /* They shape the answer, or say how the server does the work. */
 static const char harmless_keys[] =
@@ -48,9 +49,10 @@ enum dr_code pasted_check_key(const struct pasted_reader *r, const char *key, co
                        key);
     }
     if (is_size) {
-        dr_warn(r->warnings, DR_WARN_SELECTS_MORE,
-                "the request's size is only a page size, so all matching documents are deleted; "
-                "set ‹max_items› for a limit");
+        dr_require_decision(
+            r->warnings, DR_LOSS_SELECTS_MORE, "size-ignored", nullptr,
+            "the request's size is only a page size, so all matching documents are deleted; "
+            "set ‹max_items› for a limit");
         return DR_OK;
     }
     if (strcmp(key, "requests_per_second") == 0) {

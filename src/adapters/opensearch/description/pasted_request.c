@@ -4,6 +4,7 @@
 
 #include "adapters/opensearch/description/pasted_private.h"
 #include "base/url.h"
+#include "data/decision.h"
 
 /* Moves *url past its scheme and host, if it has them, and then adds a warning. */
 static enum dr_code skip_host(const struct pasted_reader *r, const char **url)
@@ -19,8 +20,9 @@ static enum dr_code skip_host(const struct pasted_reader *r, const char **url)
     if (memchr(host, '@', bytes) != nullptr) {
         return dr_fail(r->err, DR_INPUT, "remove the login from the request's URL");
     }
-    dr_warn(r->warnings, DR_WARN_AMBIGUOUS_INPUT,
-            "the request's host is ignored; check that the plan names the same cluster");
+    dr_require_decision(
+        r->warnings, DR_LOSS_AMBIGUOUS_INPUT, "other-host", nullptr,
+        "the request's host is ignored; check that the plan names the same cluster");
     *url = host + bytes;
     return DR_OK;
 }

@@ -12,6 +12,7 @@
 
 #include "adapters/opensearch/opensearch.h"
 #include "data/consent.h"
+#include "data/decision.h"
 #include "data/warning.h"
 
 enum {
@@ -86,8 +87,9 @@ static enum dr_code tell_undo(struct dr_plan *p, const char *index, const json_t
                                  "‹allow_misfits›: true to accept that",
                                  index, loss);
     }
-    dr_warn(loss != nullptr ? p->warnings : nullptr, DR_WARN_INCOMPLETE_UNDO,
-            "documents of %s will not come back exactly, because %s", p->target, loss);
+    dr_report_permitted(loss != nullptr ? p->warnings : nullptr, DR_LOSS_INCOMPLETE_UNDO,
+                        "allow_misfits", "documents of %s will not come back exactly, because %s",
+                        p->target, loss);
     if (stream != nullptr && dr_json_get_flag(planned, "drops")) {
         dr_warn(p->warnings, DR_WARN_REMARK,
                 "a rollback writes the documents of dropped indices to the newest index of %s, "

@@ -10,6 +10,7 @@
 #include "base/suggest.h"
 #include "base/words.h"
 #include "data/consent.h"
+#include "data/decision.h"
 #include "data/warning.h"
 #include "engine/option_shared.h"
 #include "engine/plan/builder.h"
@@ -394,8 +395,8 @@ static enum dr_code plan_part(struct dr_plan *p, struct dr_plan_part *part, stru
                 lossy);
     }
     if (dr_json_get_flag(p->extra, "full_filter")) {
-        dr_warn(
-            p->warnings, DR_WARN_NOT_CHECKED_AGAIN,
+        dr_require_decision(
+            p->warnings, DR_LOSS_NOT_CHECKED_AGAIN, "not-checked-again", p->target,
             "strict mode leaves no room to repeat the filter in a delete, so a point that stops "
             "matching at that moment goes too; raise filter_max_conditions by one to prevent that");
     }

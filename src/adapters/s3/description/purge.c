@@ -219,7 +219,7 @@ static enum dr_code plan_part(struct dr_plan *p, struct dr_plan_part *part, stru
                 p->request->irreversible ? "" : ", and its undo s3:GetObject and s3:PutObject");
     }
     if (dr_json_get_flag(p->extra, "suspended") && !p->request->irreversible) {
-        dr_warn(part->warnings, DR_WARN_INCOMPLETE_UNDO,
+        dr_warn(part->warnings, DR_WARN_ABOUT_UNDO,
                 "the bucket's versioning is suspended; old versions come back only after it "
                 "is enabled again");
     }

@@ -128,7 +128,7 @@ static bool plan_ttl(struct dr_plan *p, struct dr_walk *w, const json_t *facts)
     if (index == nullptr || w->count == 0 || p->request->irreversible) {
         return false;
     }
-    dr_warn(w->part.warnings, DR_WARN_INCOMPLETE_UNDO,
+    dr_warn(w->part.warnings, DR_WARN_ABOUT_UNDO,
             "a rollback leaves out documents that the TTL index %s would "
             "delete at once",
             index);

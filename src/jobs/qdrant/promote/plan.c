@@ -21,7 +21,7 @@ static void add_peers(struct dr_plan *p)
         return;
     }
     promote_print_peers(others, &names);
-    dr_warn(p->warnings, DR_WARN_DATA_AT_RISK,
+    dr_warn(p->warnings, DR_WARN_AFFECTS_APPLICATION,
             "start no peer yet: a cluster of mixed peers can destroy the collection. "
             "Promote %s too, then pass every peer's STORAGE/%s/%s/%s to --confirm with "
             "--receipt",

@@ -141,7 +141,7 @@ void subject_outside_collect(struct subject_search *s)
                          p->where);
         }
         if (s->is_erasing && p->is_early && count > 0) {
-            dr_warn(s->warnings, DR_WARN_INCOMPLETE_UNDO,
+            dr_warn(s->warnings, DR_WARN_ABOUT_UNDO,
                     "%s is outside the stores and is told early; a rollback cannot undo that",
                     p->name);
         }

@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "base/words.h"
+#include "data/decision.h"
 #include "data/warning.h"
 #include "engine/privacy/subject/guess.h"
 #include "jobs/subject_erase/walk/search.h"
@@ -606,10 +607,10 @@ static void doubt_two_accounts(struct subject_search *s)
             const bool is_joined = site->place->is_same_person;
             if (first != nullptr && !is_joined &&
                 strcmp(first->place->url, site->place->url) == 0) {
-                dr_warn(s->warnings, DR_WARN_DOUBTFUL_PERSON,
-                        "person %zu is in both %s and %s; check that these are "
-                        "the same person",
-                        n + 1, first->name, site->name);
+                dr_require_decision(s->warnings, DR_LOSS_DOUBTFUL_PERSON, "two-accounts", nullptr,
+                                    "person %zu is in both %s and %s; check that these are "
+                                    "the same person",
+                                    n + 1, first->name, site->name);
                 return;
             }
             first = site;
@@ -641,16 +642,17 @@ static void report(const struct resolver *r)
                 json_array_size(s->refused), json_integer_value(json_array_get(s->refused, 0)));
     }
     if (r->reused > 0) {
-        dr_warn(s->warnings, DR_WARN_DOUBTFUL_PERSON,
-                "somebody with this id was erased before, so check that it is "
-                "the right person; people for whom that is so: %zu",
-                r->reused);
+        dr_require_decision(s->warnings, DR_LOSS_DOUBTFUL_PERSON, "reused-id", nullptr,
+                            "somebody with this id was erased before, so check that it is "
+                            "the right person; people for whom that is so: %zu",
+                            r->reused);
     }
     if (r->mismatches > 0) {
-        dr_warn(s->warnings, DR_WARN_DOUBTFUL_PERSON,
-                "the person's own item has only some of the given identifiers, so check "
-                "that it is the right person; people for whom that is so: %zu",
-                r->mismatches);
+        dr_require_decision(
+            s->warnings, DR_LOSS_DOUBTFUL_PERSON, "partial-match", nullptr,
+            "the person's own item has only some of the given identifiers, so check "
+            "that it is the right person; people for whom that is so: %zu",
+            r->mismatches);
     }
     if (json_object_size(r->doubted) > 0) {
         dr_warn(s->warnings, DR_WARN_NOT_SEARCHED,
