@@ -260,14 +260,63 @@ def a_login_that_only_reads_gets_the_same_counts(site):
 
 
 @case("postgres")
-def the_plan_looks_at_other_schemas_and_later_nights(site):
+def the_plan_looks_at_later_nights(site):
     create_companies(site)
     url = create_login(site, "ALL")
-    site.sql("REVOKE INSERT ON orders FROM guest; DELETE FROM orders WHERE company_id = 4;"
-             "CREATE SCHEMA stats; CREATE TABLE stats.hits AS SELECT 2 company_id")
+    site.sql("REVOKE INSERT ON orders FROM guest; DELETE FROM orders WHERE company_id = 4;")
     assert re.search("orders.*INSERT", site.purge("companies", "id > 3", CHILDREN, url=url))
-    said = site.drover("tenant", "drop", "--url", site.url, "--tenant", "company_id=2", "--dry-run")
-    assert "stats.hits.company_id=companies" in options_in(said)
+
+
+@case("postgres")
+def a_tenants_rows_in_other_schemas_need_a_decision(site):
+    def drop(tenant, *options, **expected):
+        said = site.drover("tenant", "drop", "--url", site.url, "--tenant", f"company_id={tenant}", "--yes", *options,
+                           **expected)
+        return sorted(set(re.findall(r"rows-left-in:(\w+)", said)))
+
+    create_companies(site)
+    site.sql("CREATE SCHEMA stats; CREATE TABLE stats.hits AS SELECT n company_id FROM generate_series(2, 3) n;"
+             "CREATE SCHEMA far; CREATE TABLE far.hits (company_id uuid);"
+             "CREATE TABLE far.lines (company_id int, o int NOT NULL REFERENCES orders);"
+             "INSERT INTO far.lines VALUES (1, 11)")
+    same(drop(1), [])
+    same(drop(2, code=REFUSED), ["stats"])
+    drop(2, "--accept=rows-left-in:stats")
+    same(drop(2, "--database", "stats"), [])
+    same(counts(site, "orders", "stats.hits"), [2, 1])
+    site.admin("CREATE SCHEMA closed; CREATE TABLE closed.hits (company_id int);")
+    same(drop(4, code=REFUSED), ["closed"])
+
+
+@case("sqlite", "postgres", "mariadb", long=ALL)
+def texts_that_a_relation_would_miss_need_a_decision(site):
+    spellings = [("int", "7", "007")]
+    if site.dialect == "postgres":
+        uuid = "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11"
+        spellings += [("uuid", uuid, uuid.upper())]
+    for kind, usual, other in spellings:
+        site.sql(f"CREATE TABLE typed (id {kind} PRIMARY KEY, n int); INSERT INTO typed VALUES ('{usual}', 1);"
+                 "CREATE TABLE texts (id varchar(40) PRIMARY KEY, n int);"
+                 f"INSERT INTO texts VALUES ('{other}', 1), ('x', 2);")
+        for parent, child in [("texts", "typed")] * (site.kind != "sqlite") + [("typed", "texts")]:  # SQLite converts
+            job = parent, "n = 1", CHILDREN, "--allow-all", f"--relation={child}.id={parent}"
+            assert f"misspelt-orphans:{child}.id" in site.purge(*job, code=REFUSED)
+        site.purge(*job, "--accept=misspelt-orphans:texts.id", "--dry-run")
+        site.sql(f"UPDATE texts SET id = '{usual}' WHERE n = 1;")
+        site.purge(*job)
+        same(counts(site, "typed", "texts"), [0, 1])
+        site.sql("DROP TABLE typed; DROP TABLE texts;")
+
+
+@case("sqlite", "postgres")
+def no_option_is_advised_by_a_guess(site):
+    site.fill("job_logs", "log_id int PRIMARY KEY", "n", 9)
+    site.fill("shop_log", "log_id int PRIMARY KEY", "n", 9)
+    site.fill("download_log", "download_log_id int PRIMARY KEY", "n", 9)
+    site.fill("marks", "id int PRIMARY KEY, log_id int, job_log_id int", "n, n, n", 9)
+    said = site.purge("job_logs", "log_id = 1", CHILDREN, "--dry-run")
+    same(options_in(said), ["--relation", "marks.job_log_id=job_logs"])
+    assert "marks.log_id" in said and "shop_log" not in said and "download_log" not in said, said
 
 
 @case("postgres", long=SERVERS)

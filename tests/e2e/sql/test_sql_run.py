@@ -281,8 +281,7 @@ def limits_hold_for_the_whole_file(site):
 @case("sqlite", long=ENGINES)
 def only_an_update_of_the_foreign_key_frees_parents(site):
     site.fill("g", "id int PRIMARY KEY", "n", rows=9)
-    site.fill("k", "id int PRIMARY KEY, n int, gid int NOT NULL, FOREIGN KEY (gid) REFERENCES g (id)", "n, 0, n",
-              rows=4)
+    site.fill("k", "id int PRIMARY KEY, n int, gid int, FOREIGN KEY (gid) REFERENCES g (id)", "n, 0, n", rows=4)
     sql = "UPDATE k SET n = gid WHERE id < 3; DELETE FROM g WHERE id < 3"
     assert "--with-children" in run(site, sql, code=3) and site.rows("k", "n > 0") == []
     run(site, "UPDATE k SET GID = NULL WHERE id < 3;" + sql)

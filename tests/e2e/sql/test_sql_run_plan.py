@@ -90,7 +90,7 @@ def an_untested_undo_names_the_line_whose_rows_are_still_referenced(site):
 @case("sqlite", "postgres", "mariadb")
 def a_refusal_names_the_tables_that_refer_to_the_rows(site):
     def add_child(name, action="", user=1):
-        site.fill(name, f"id int PRIMARY KEY, uid int, FOREIGN KEY (uid) REFERENCES users (id) {action}",
+        site.fill(name, f"id int PRIMARY KEY, uid int NOT NULL, FOREIGN KEY (uid) REFERENCES users (id) {action}",
                   f"n, {user}", rows=2)
 
     create_users(site)

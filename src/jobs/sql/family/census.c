@@ -23,6 +23,11 @@ const char *family_census_chosen(struct family_model *m, const struct family_tab
     return m->is_whole ? t->quoted : set_name(m, t, CHOSEN);
 }
 
+const char *family_census_going(struct family_model *m, const struct family_table *t)
+{
+    return set_name(m, t, REACHED);
+}
+
 /* Makes the set from `rows`, the text after FROM. Returns their number, except on SQLite. MariaDB
  * and MySQL may require a primary key, and a handle may be too long. */
 static uint64_t create_set(struct family_model *m, struct family_table *t, enum set set,

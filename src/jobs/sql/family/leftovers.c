@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds the tables in which a command for one customer leaves rows behind, and names the option
- * that would take them. They are guessed from the names of columns, so this only warns.
- * Planning thread. */
+ * that would take them. They are guessed from the names of columns, so this only warns. An option
+ * is spelt out only if the rows were found and the column's name fits no other table, because
+ * users paste it. Planning thread. */
 #include "jobs/sql/family/model_private.h"
 
 #include <strings.h>
@@ -16,12 +17,11 @@ constexpr int SCANNED_ROWS_MAX = 100000;
 
 struct search {
     struct family_model *model;
-    const json_t *tenant;               /* or NULL */
-    struct family_rows columns;         /* schema, table, column */
-    const struct family_table *tenants; /* the table in which the tenant's row stays, or NULL */
+    const json_t *tenant;       /* or NULL */
+    struct family_rows columns; /* schema, table, column */
     size_t looks;
     struct dr_str tables, options;
-    bool has_unread;
+    struct dr_str doubtful; /* columns */
 };
 
 static bool is_generic(const char *name)
@@ -91,6 +91,54 @@ static bool is_id_of(const char *column, const char *table)
            (singular != nullptr && dr_guess_is_id_of(column, singular));
 }
 
+/* The length of the table's name before the part that the column is named after, as "wp_" in
+ * "wp_posts" for "post_id". -1 if its name does not end like that. */
+static int prefix_length(const char *column, const char *table)
+{
+    static const char *const endings[] = {"", "s", "es", "ies"};
+    size_t stem = strlen(column);
+    if (stem < 3 || strcasecmp(column + stem - 2, "id") != 0) {
+        return -1;
+    }
+    stem -= column[stem - 3] == '_' ? 3 : 2;
+    for (size_t i = 0; stem > 0 && i < sizeof endings / sizeof endings[0]; i++) {
+        const size_t kept = stem - (strcmp(endings[i], "ies") == 0);
+        const int at = (int)strlen(table) - (int)(kept + strlen(endings[i]));
+        if (at >= 0 && (at == 0 || table[at - 1] == '_') &&
+            strncasecmp(table + at, column, kept) == 0 &&
+            strcasecmp(table + at + kept, endings[i]) == 0) {
+            return at;
+        }
+    }
+    return -1;
+}
+
+/* Whether the column's name leaves no doubt that it refers to this table. */
+static bool names_only(const struct search *s, const char *column, const struct family_table *t)
+{
+    const int prefix = prefix_length(column, t->name);
+    const bool is_key_name = t->key.count == 1 && strcasecmp(column, t->key.at[0]->name) == 0;
+    bool has_rival = false;
+    for (size_t i = 0; prefix != 0 && !has_rival && i < s->columns.count; i++) {
+        const char *other = family_cell(&s->columns.at[i][1]);
+        has_rival = strcmp(other, t->name) != 0 && prefix_length(column, other) >= 0;
+    }
+    return (prefix >= 0 || is_key_name) && !has_rival;
+}
+
+/* Whether the column numbers the rows of its own table. Two counters always share values. */
+static bool is_own_id(const struct family_table *t, const struct family_column *c,
+                      const struct family_table *parent)
+{
+    const char *source = c->described->default_sql;
+    if (source != nullptr &&
+        (strcmp(source, "DEFAULT") == 0 || strstr(source, "nextval(") != nullptr)) {
+        return true;
+    }
+    return t->key.count == 1 && t->key.at[0] == c &&
+           (is_id_of(c->name, t->name) || !is_id_of(c->name, parent->name));
+}
+
 /* The tables are not the job's, so they are read with short time limits, and failures are ignored.
  */
 static struct family_table *begin_look(struct search *s, const char *schema, const char *name)
@@ -124,8 +172,7 @@ static bool is_costly(struct family_db *db, struct family_table *t, struct famil
                0;
 }
 
-/* The text after FROM for the rows that no link can reach. */
-static const char *unreached_rows(struct family_db *db, const struct family_table *t)
+const char *family_unreached_rows(struct family_db *db, const struct family_table *t)
 {
     const char *rows = dr_sql_format(&db->x, "%s WHERE 1 = 1", t->quoted);
     for (const struct family_link *l = t->links_up; l != nullptr; l = l->next_up) {
@@ -137,18 +184,24 @@ static const char *unreached_rows(struct family_db *db, const struct family_tabl
     return rows;
 }
 
-/* A table that could not be read is named too, unless its column cannot hold the value. */
-static void report(struct search *s, const struct family_table *t, bool has_rows,
-                   const char *option)
+/* `option` is NULL if the column may mean something else. One that could not be read is doubtful
+ * too, unless it cannot hold the value. */
+static void report(struct search *s, const struct family_table *t, const struct family_column *c,
+                   bool may_have_rows, const char *option)
 {
     const enum dr_code rc = s->model->db->x.rc;
-    if (has_rows || (rc != DR_OK && rc != DR_INPUT && rc != DR_NOT_FOUND)) {
-        if (!dr_sql_has_name(dr_str_text(&s->tables), t->shown)) {
-            dr_str_addf(&s->tables, "%s%s", s->tables.len > 0 ? ", " : "", t->shown);
-        }
-        dr_str_addf(&s->options, " %s", option);
-        s->has_unread |= rc != DR_OK;
+    if (rc == DR_OK ? !may_have_rows : rc == DR_INPUT || rc == DR_NOT_FOUND) {
+        return;
     }
+    if (rc != DR_OK || option == nullptr) {
+        const char *name = dr_sql_format(&s->model->db->x, " %s.%s,", t->shown, c->name);
+        dr_str_add(&s->doubtful, strstr(dr_str_text(&s->doubtful), name) == nullptr ? name : "");
+        return;
+    }
+    if (!dr_sql_has_name(dr_str_text(&s->tables), t->shown)) {
+        dr_str_addf(&s->tables, "%s%s", s->tables.len > 0 ? ", " : "", t->shown);
+    }
+    dr_str_addf(&s->options, " %s", option);
 }
 
 /* The seed would include the rows that are kept, and only one slice of a list. */
@@ -167,13 +220,16 @@ static void look_for_children(struct search *s, struct family_table *parent,
     struct family_table *t = begin_look(s, family_cell(&listed[0]), family_cell(&listed[1]));
     struct family_column *c =
         t == nullptr || t == parent ? nullptr : family_column_find(t, family_cell(&listed[2]));
-    if (c != nullptr && !family_is_reference(t, c)) {
+    if (c != nullptr && !family_is_reference(t, c) && !is_own_id(t, c, parent)) {
         struct family_link l = {.parent = parent, .child = t, .to = parent->key};
         family_columns_add(db, &l.from, c);
         const char *has_child =
-            family_is_in(db, family_converted(db, &l), &l.from, unreached_rows(db, t));
-        report(s, t, is_costly(db, t, c) || deletes_any(s->model, parent, has_child),
-               dr_sql_format(&db->x, "--relation %s.%s=%s", t->shown, c->name, parent->shown));
+            family_is_in(db, family_converted(db, &l), &l.from, family_unreached_rows(db, t));
+        const char *option =
+            dr_sql_format(&db->x, "--relation %s.%s=%s", t->shown, c->name, parent->shown);
+        const bool is_unread = is_costly(db, t, c);
+        report(s, t, c, is_unread || deletes_any(s->model, parent, has_child),
+               !is_unread && names_only(s, c->name, parent) ? option : nullptr);
     }
     end_look(s);
 }
@@ -212,40 +268,29 @@ static void find_children(struct search *s, struct family_table *parent)
     }
 }
 
-/* `column` is NULL for the table's key. Without `parent`, this is the tenant's own table. */
+/* `column` is the one that a foreign key refers to, or NULL to guess that it is the key. */
 static void look_for_tenant(struct search *s, const char *schema, const char *table,
-                            const char *column, const struct family_table *parent)
+                            const char *column)
 {
     struct family_db *db = s->model->db;
     struct family_table *t = begin_look(s, schema, table);
-    struct family_column *c = t == nullptr        ? nullptr
-                              : column != nullptr ? family_column_find(t, column)
-                              : t->key.count == 1 && family_has_own_key(t) ? t->key.at[0]
-                                                                           : nullptr;
-    if (c != nullptr && t != parent) {
+    struct family_column *c = nullptr;
+    if (t != nullptr && column != nullptr) {
+        c = family_column_find(t, column);
+    } else if (t != nullptr && t->key.count == 1 && family_has_own_key(t)) {
+        c = t->key.at[0];
+    }
+    if (c != nullptr) {
         const char *is_own = family_has_value(db, t, c->name, dr_json_get_text(s->tenant, "value"));
-        report(s, t,
-               is_costly(db, t, c) || dr_sql_count(&db->x, "SELECT 1 FROM %s AND %s LIMIT 1",
-                                                   unreached_rows(db, t), is_own) > 0,
-               parent == nullptr ? dr_sql_format(&db->x, "--tenant-row %s.%s", t->shown, c->name)
-                                 : dr_sql_format(&db->x, "--relation %s.%s=%s", t->shown, c->name,
-                                                 parent->shown));
-        s->tenants = parent == nullptr && s->options.len > 0 ? t : parent;
+        const char *option = dr_sql_format(&db->x, "--tenant-row %s.%s", t->shown, c->name);
+        const bool is_sure =
+            column != nullptr || names_only(s, dr_json_get_text(s->tenant, "column"), t);
+        report(s, t, c,
+               dr_sql_count(&db->x, "SELECT 1 FROM %s AND %s LIMIT 1", family_unreached_rows(db, t),
+                            is_own) > 0,
+               is_sure ? option : nullptr);
     }
     end_look(s);
-}
-
-/* The tenant column chooses rows only in the job's schema. */
-static void find_other_schemas(struct search *s)
-{
-    const char *column = dr_json_get_text(s->tenant, "column");
-    for (size_t i = 0; s->tenants != nullptr && i < s->columns.count && s->looks < LOOKS_MAX; i++) {
-        const struct dr_value *listed = s->columns.at[i];
-        if (strcmp(family_cell(listed), s->model->database) != 0 &&
-            strcmp(family_cell(&listed[2]), column) == 0) {
-            look_for_tenant(s, family_cell(listed), family_cell(&listed[1]), column, s->tenants);
-        }
-    }
 }
 
 /* A foreign key of the tenant column shows the tenant's table, and otherwise the column's name. */
@@ -258,7 +303,7 @@ static void find_tenant_row(struct search *s)
         for (uint32_t n = 0; n < t->foreign_key_count; n++) {
             const struct dr_sql_foreign_key *k = &t->foreign_key[n];
             if (k->columns.count == 1 && strcasecmp(k->child_column[0], column) == 0) {
-                look_for_tenant(s, k->parent_schema, k->parent_table, k->parent_column[0], nullptr);
+                look_for_tenant(s, k->parent_schema, k->parent_table, k->parent_column[0]);
                 return;
             }
         }
@@ -267,7 +312,7 @@ static void find_tenant_row(struct search *s)
         const char *table = family_cell(&s->columns.at[i][1]);
         if ((i == 0 || strcmp(table, family_cell(&s->columns.at[i - 1][1])) != 0) &&
             is_id_of(column, table)) {
-            look_for_tenant(s, family_cell(s->columns.at[i]), table, nullptr, nullptr);
+            look_for_tenant(s, family_cell(s->columns.at[i]), table, nullptr);
         }
     }
 }
@@ -281,7 +326,6 @@ void family_leftovers_find(struct family_model *m, const json_t *job, bool is_hi
     }
     if (s.tenant != nullptr && json_object_get(s.tenant, "row") == nullptr) {
         find_tenant_row(&s);
-        find_other_schemas(&s);
     }
     for (size_t i = m->order_count; i-- > 0;) {
         struct family_table *t = m->order[i];
@@ -290,13 +334,18 @@ void family_leftovers_find(struct family_model *m, const json_t *job, bool is_hi
             find_children(&s, t);
         }
     }
+    const enum dr_warning_code code = is_hint ? DR_WARN_LIKELY_CHILDREN : DR_WARN_TABLES_LEFT;
     if (s.options.len > 0) {
-        dr_warn(m->warnings, is_hint ? DR_WARN_LIKELY_CHILDREN : DR_WARN_TABLES_LEFT,
-                s.has_unread ? "related rows may stay in %s. That is a guess from column names, "
-                               "because not all of them could be read; if it is right, add%s"
-                             : "related rows seem to stay in %s; to delete them too, add%s",
+        dr_warn(m->warnings, code, "related rows seem to stay in %s; to delete them too, add%s",
                 s.tables.data, s.options.data);
     }
+    if (s.doubtful.len > 0) {
+        dr_warn(m->warnings, code,
+                "related rows may stay, but only the names of these columns suggest it:%s so check "
+                "what they refer to",
+                s.doubtful.data);
+    }
+    dr_str_fini(&s.doubtful);
     dr_str_fini(&s.tables);
     dr_str_fini(&s.options);
 }

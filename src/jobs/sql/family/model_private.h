@@ -146,6 +146,7 @@ struct family_model {
     bool is_incomplete;    /* those sets have outgrown their limits */
     uint64_t inline_bytes; /* of all their texts so far */
     bool has_holds;        /* legal holds concern one of its tables */
+    bool is_statement;     /* the job comes from sql run, which has no options for children */
     bool may_miss_links;   /* the server may hide foreign keys from this user */
     struct {
         bool is_known;
@@ -283,9 +284,22 @@ bool family_optional_count(struct family_model *m, const json_t *job);
 /* After the census: warns of tables that seem to keep rows of the same customer. Adds them to the
  * model, so describe that first. */
 void family_leftovers_find(struct family_model *m, const json_t *job, bool is_hint);
+/* The text after FROM for the rows that no link can reach. It ends in a condition. */
+const char *family_unreached_rows(struct family_db *db, const struct family_table *t);
 /* Refuses a tenant column such as "id", which means something else in each table. After the
  * census it also requires a decision where that is only likely. */
 void family_guard_tenant(struct family_model *m, const json_t *tenant);
+
+/* ---- schemas.c ---- */
+
+/* Requires a decision for each other schema that may keep rows of the tenant, which may be NULL.
+ * It ends the transaction that may hold the sets of the census. */
+void family_schemas_search(struct family_model *m, const json_t *tenant);
+
+/* ---- spellings.c ---- */
+
+/* After the census: requires a decision for each relation that would miss children. */
+void family_spellings_check(struct family_model *m);
 
 /* ---- convert.c ---- */
 
@@ -356,8 +370,11 @@ const char *family_erasable(struct family_db *db, const struct family_table *t,
 /* Puts the handles of the chosen rows that may go into temporary tables. Once per connection. */
 void family_census_choose(struct family_model *m);
 const char *family_census_chosen(struct family_model *m, const struct family_table *t);
-/* After that, counts the rows of every table and link. An undecided link is not followed, and gets
- * the number of its children that would stay. */
+/* After the count, a text for FROM with the handles of the rows that go. Only for a table that has
+ * such rows, and links. */
+const char *family_census_going(struct family_model *m, const struct family_table *t);
+/* After family_census_choose, counts the rows of every table and link. An undecided link is not
+ * followed, and gets the number of its children that would stay. */
 void family_census_count(struct family_model *m);
 /* Adds to the chosen rows, or begins them. `rows` is the text after FROM. Returns their number. */
 uint64_t family_census_add(struct family_model *m, struct family_table *t, const char *rows,

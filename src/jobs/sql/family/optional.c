@@ -42,22 +42,31 @@ bool family_optional_mark(struct family_model *m, const json_t *job)
 
 /* ---- the plan ---- */
 
-static void require_decision(struct family_model *m, const struct family_link *l)
+static const char *way_to_keep(const struct family_model *m, const struct family_link *l)
 {
     struct family_db *db = m->db;
     const char *column = family_unlink_name(db, l);
-    const char *other_way = "--skip-referenced keeps them, with the rows that they refer to";
-    if (column != nullptr) {
-        other_way = dr_sql_format(&db->x, "--set-null %s keeps and unlinks them", column);
-    } else if (l->child->seed == nullptr) {
-        other_way = dr_sql_format(&db->x, "--keep %s keeps them, with the rows that they refer to",
-                                  l->child->shown);
+    if (m->is_statement) {
+        return "to keep them, change that reference first, with another command";
     }
+    if (column != nullptr) {
+        return dr_sql_format(&db->x, "--set-null %s keeps and unlinks them", column);
+    }
+    if (l->child->seed == nullptr) {
+        return dr_sql_format(&db->x, "--keep %s keeps them, with the rows that they refer to",
+                             l->child->shown);
+    }
+    return "--skip-referenced keeps them, with the rows that they refer to";
+}
+
+static void require_decision(struct family_model *m, const struct family_link *l)
+{
+    struct family_db *db = m->db;
     dr_require_decision(m->warnings, DR_LOSS_NULLABLE_KEY, TOPIC, subject_of(db, l),
                         "%" PRIu64 " unselected %s of %s would be deleted, because %s refers to a "
                         "deleted row of %s; %s",
                         l->rows, l->rows == 1 ? "row" : "rows", l->child->shown,
-                        family_names(db, &l->from, "+"), l->parent->shown, other_way);
+                        family_names(db, &l->from, "+"), l->parent->shown, way_to_keep(m, l));
 }
 
 /* Requires a decision for each undecided link that the census has found further rows by, and takes

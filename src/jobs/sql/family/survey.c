@@ -395,6 +395,7 @@ static void add_warnings(struct family_model *m, const struct dr_request *r, con
         (r->is_dry_run || names_rows(m, r))) {
         family_leftovers_find(m, job, !names_rows(m, r));
     }
+    family_schemas_search(m, json_object_get(job, "tenant"));
     if (!is_erasure(r) && !r->irreversible && !m->has_inline_sets) {
         predict_privileges(m);
     }
@@ -417,8 +418,11 @@ static bool count_rows(struct family_model *m, const struct dr_request *r, const
         family_census_count(m);
         return false;
     }
+    m->is_statement = r->is_preview || r->is_rehearsed;
     family_guard_tenant(m, json_object_get(job, "tenant"));
-    return family_optional_count(m, job);
+    const bool has_undecided = family_optional_count(m, job);
+    family_spellings_check(m);
+    return has_undecided;
 }
 
 static enum dr_code survey_family(const struct dr_request *request, struct dr_store *store,
