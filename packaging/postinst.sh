@@ -4,6 +4,7 @@
 set -eu
 [ "$1" = configure ] || exit 0
 getent passwd drover >/dev/null || adduser --quiet --system --group --no-create-home --home /var/lib/drover drover
+install -d -m 700 -o drover -g drover /var/lib/drover-key
 if [ ! -e /var/lib/drover ]; then
     mkdir -m 700 /var/lib/drover
     ln -s /etc/drover/drover.json /var/lib/drover/drover.json

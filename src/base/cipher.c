@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/base64.h"
+#include "base/cipher_repeatable.h"
 #include "base/keyed_hash.h"
 #include "base/mem.h"
 
@@ -50,6 +51,19 @@ void dr_cipher_seal(const struct dr_cipher_key *key, const void *label, size_t l
     randombytes_buf(message, DR_CIPHER_NONCE_BYTES);
     (void)crypto_aead_xchacha20poly1305_ietf_encrypt(body, nullptr, body, bytes, label, label_bytes,
                                                      nullptr, message, key->bytes);
+}
+
+void dr_cipher_seal_repeatable(const struct dr_cipher_key *key, uint8_t *message, size_t bytes)
+{
+    uint8_t subkey[crypto_generichash_KEYBYTES];
+    uint8_t *body = message + DR_CIPHER_NONCE_BYTES;
+    assert(key->is_set);
+    dr_cipher_start();
+    (void)crypto_kdf_derive_from_key(subkey, sizeof subkey, 1, "urlnonce", key->bytes);
+    (void)crypto_generichash(message, DR_CIPHER_NONCE_BYTES, body, bytes, subkey, sizeof subkey);
+    (void)crypto_aead_xchacha20poly1305_ietf_encrypt(body, nullptr, body, bytes, nullptr, 0,
+                                                     nullptr, message, key->bytes);
+    sodium_memzero(subkey, sizeof subkey);
 }
 
 bool dr_cipher_open(const struct dr_cipher_key *key, const void *label, size_t label_bytes,

@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "base/password.h"
 #include "base/program.h"
+#include "base/sealed_url.h"
 #include "base/secret.h"
 #include "base/str.h"
 #include "base/text.h"
@@ -474,6 +475,12 @@ enum dr_code dr_named_resolve(const char *url, char **out, struct dr_err *err)
         rc = make_url(name, given != nullptr ? given : url, out, err);
     } else if (given != nullptr) {
         *out = dr_strdup(given);
+    } else if (lacks_password(url) && dr_sealed_url_is_key_missing()) {
+        rc = dr_fail(err, DR_INPUT,
+                     "the password of %s is encrypted with a key that is not here; copy "
+                     "~/.config/drover/password.key from where the job began, or add a store with "
+                     "this address and user to the configuration",
+                     url);
     }
     (void)pthread_mutex_unlock(&mutex);
     return rc;

@@ -45,8 +45,8 @@ size_t dr_named_url_bytes(const char *url);
 DR_MUST enum dr_code dr_named_record(const char *text, char **out, struct dr_err *err);
 /* The URL to connect to (dr_text_wipe), for a name, a record or a lent URL. *out is NULL if `url`
  * can be used as it is. A URL with *** that was not lent takes the login of a store with the same
- * address and user. DR_INPUT if the name or its variable is missing. Pass the URL's password
- * through dr_login_read for each login. */
+ * address and user. DR_INPUT if the name, its variable or the key of a sealed password is missing.
+ * Pass the URL's password through dr_login_read for each login. */
 DR_MUST enum dr_code dr_named_resolve(const char *url, char **out, struct dr_err *err);
 
 /* Returns `url` with *** for its passwords (dr_free). From then on, this process resolves that text

@@ -186,6 +186,12 @@ def check_selection(drover, case, op):
     same("passwords in the selection", re.findall(r"://[^/@\"]*:[^*/@\"]+@", json.dumps(selection)), [])
 
 
+def check_no_password(drover):
+    """The release stored passwords in clear text. Free pages and the log count too."""
+    for path in (drover.folder / "drover-data").glob("queue.db*"):
+        same(f"passwords in {path.name}", re.findall(rb"://\w*:[\w%]+@127\.0\.0\.1", path.read_bytes()), [])
+
+
 def restore(drover, store, case, expected):
     """One item by its key, and then all."""
     row, = drover.json("archive", "show", expected["op"], "--limit", 1)["rows"]
@@ -218,6 +224,7 @@ def check(new_drover, store, name, case):
         op = expected["op"]
         same_or_more("opened", progress(drover, op), expected["opened"])
         drover.json("steps", op)
+        check_no_password(drover)
         check_selection(drover, case, op)
         same_or_more("answers", list(answers(drover, case).values()), list(expected.get("answers", {}).values()))
         if shared.servers.is_migrating and case.asks != cases.FORGET:  # that may have removed the operation

@@ -70,11 +70,6 @@ enum dr_code dr_job_parse(const struct dr_job_rules *rules, json_t *job, const c
     DR_TRY(dr_job_resolve_paths(effective, err));
     DR_TRY(dr_logins_record_names(effective, err));
     DR_TRY(dr_request_parse(effective, name, &out->request, err));
-    if (dr_logins_have_password(effective)) {
-        dr_warn(out->request->warnings, DR_WARN_STORED_PASSWORD,
-                "a data folder keeps the URL's password in clear text; name the store under "
-                "\"stores\" in the configuration instead");
-    }
     out->request->planned_at = dr_wall_now();
     return dr_request_guard(out->request, &rules->protect, err);
 }

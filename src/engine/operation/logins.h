@@ -17,5 +17,8 @@ DR_MUST enum dr_code dr_logins_check(const json_t *job, struct dr_err *err);
 /* Whether `text` contains one of the job's URLs that have a password. Accepts NULL. */
 bool dr_logins_are_in(const json_t *job, const char *text);
 
+/* DR_INPUT if an unfinished operation needs a sealed password that this process cannot open, and
+ * the configuration has none for it. Blocks. */
+DR_MUST enum dr_code dr_logins_check_key(struct dr_queue *q, int64_t op_id, struct dr_err *err);
 /* Overwrites the passwords of the operations that will not connect again. Blocks. */
 void dr_logins_wipe_unneeded(struct dr_queue *q);

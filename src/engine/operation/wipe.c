@@ -1,11 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Overwrites the passwords of operations that no longer need them. Any thread. */
+/* The stored passwords of operations: checks that they open, and overwrites those that are no
+ * longer needed. Any thread. */
 #include <string.h>
 
+#include "base/named.h"
+#include "base/sealed_url.h"
 #include "base/secret.h"
 #include "base/text.h"
 #include "engine/operation/logins.h"
 #include "engine/queue/passwords.h"
+
+enum dr_code dr_logins_check_key(struct dr_queue *q, int64_t op_id, struct dr_err *err)
+{
+    struct dr_op op;
+    const bool is_unfinished = dr_queue_op(q, op_id, &op, nullptr) == DR_OK && op.ended_at == 0;
+    return is_unfinished && dr_sealed_url_is_key_missing() ? dr_named_check(op.store_url, err)
+                                                           : DR_OK;
+}
 
 static bool needs_store(const struct dr_op *op)
 {

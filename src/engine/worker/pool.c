@@ -520,6 +520,9 @@ static enum dr_code flush(struct pool *p, enum dr_code rc, struct dr_err *err)
 
 static enum dr_code run_alone(struct pool *p, struct dr_err *err)
 {
+    if (p->config->until_op != 0) {
+        DR_TRY(dr_logins_check_key(p->config->queue, p->config->until_op, err));
+    }
     const enum dr_code rc = flush(p, run_threads(p, err), err);
     dr_pool_supersede(p);
     take_cleanup_tasks(p);

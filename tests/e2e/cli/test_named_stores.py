@@ -152,17 +152,44 @@ def a_job_cannot_send_the_password_to_another_address(s):
     assert s.count() == 100 and ":1/" not in s.json("status", "1")["store"]
 
 
+def seals_in_queue(s):
+    return files_with(s.data, "{drover-sealed:")
+
+
 @case(*HERE)
-def a_password_in_a_url_is_overwritten_when_it_is_no_longer_needed(s):
+def a_password_in_a_url_is_sealed_and_goes_when_it_is_no_longer_needed(s):
     s.name()
-    s.erase("--dest", s.url, "--into", "t_old", url=s.url)
-    assert "password" in " ".join(s.json("report", "1")["notes"])
+    s.variables = {"XDG_CONFIG_HOME": str(s.top / "own")}
+    s.erase("--dest", s.url, "--into", "t_old", url=s.url, fault="archive.put.synced@2=kill", code=KILLED)
+    assert seals_in_queue(s) and not s.files_with_password()
+    assert (s.top / "own/drover/password.key").stat().st_mode & 0o777 == 0o600
+    s.variables = {}  # as in a timer
+    s.drover("run", "1")
+    assert s.count() == 100
     s.drover("rollback", "1", "--yes")
-    assert s.files_with_password()
+    assert s.count() == 300 and not s.files_with_password()
     s.drover("archive", "expire", "1", "--yes")
-    assert not s.files_with_password()
+    assert not seals_in_queue(s)
     s.erase("--irreversible", url=s.url)
-    assert s.count() == 100 and not s.files_with_password()
+    assert s.count() == 100 and not seals_in_queue(s) and not s.files_with_password()
+
+
+@case("postgres")
+def without_the_key_a_store_or_a_url_gives_the_password(s):
+    s.name()
+    s.variables = {"XDG_CONFIG_HOME": str(s.top / "lost")}
+    s.erase(url=s.url, fault="archive.put.synced@2=kill", code=KILLED)
+    shutil.rmtree(s.top / "lost")
+    s.drover("run", "1", code=INPUT)
+    assert "password.key" in s.said, s.said
+    s.name(shop=s.url)
+    s.drover("run", "1")
+    assert s.count() == 100
+    s.name()
+    s.drover("rollback", "1", "--yes", code=INPUT)
+    assert "--url" in s.said, s.said
+    s.drover("rollback", "1", "--yes", "--url", s.url)
+    assert s.count() == 300 and not s.files_with_password()
 
 
 @case("postgres")

@@ -99,7 +99,7 @@ static enum dr_code load_step(struct queue_conn *c, const struct active_op *op, 
         "SELECT steps.id, steps.kind, is_undo, needs_probe, tries, estimated, lease_token, done,"
         " undone, conflicts, archive_bytes, archive_frames, undo_position, pass, cursor, node,"
         " query, rollback_query, cleanup, status, stage, deaths, failing_since, misfits, damaged,"
-        " uid, undo_round, has_new_url=1 OR store_url<>?,"
+        " uid, undo_round, has_new_url=1 OR open_url(store_url)<>open_url(?),"
         " EXISTS(SELECT 1 FROM tier_operations t WHERE t.op_id=o.id AND t.step_id>0), " QUEUE_ORIGIN
         " FROM steps JOIN operations o ON o.id=op_id WHERE steps.id=?";
     struct queue_statement *st = nullptr;
@@ -295,7 +295,8 @@ static enum dr_code lease_from_lane(struct dr_queue *q, struct lease_work *w, st
 {
     static const char running[] =
         "SELECT count(*) FROM steps s JOIN operations o ON o.id=s.op_id WHERE " QUEUE_LEASED
-        " AND status={leased} AND node=? AND store_url=? AND ? IN (0, owner)";
+        " AND status={leased} AND node=? AND open_url(store_url)=open_url(?)"
+        " AND ? IN (0, owner)";
     int64_t held = 0;
     int64_t limit = op->per_node > 0 ? op->per_node : (int64_t)w->rules->per_node_default;
     const struct dr_lease_rules *r = w->rules;

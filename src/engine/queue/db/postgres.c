@@ -456,6 +456,7 @@ static const struct queue_word words[] = {
     {"WITHOUT ROWID", ""},
     {"IS DISTINCT FROM", "IS DISTINCT FROM"}, /* no table follows this FROM */
     {"instr", "strpos"},
+    {"open_url", ""}, /* only a data folder has sealed URLs */
     /* In these forms the planner takes the indexes, whatever it guesses of the tables. */
     {"IN {list_1}", "= ANY(translate($1::text, '[]', '{}')::bigint[])"},
     {"JOIN {steps_of_o}",

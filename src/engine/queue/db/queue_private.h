@@ -172,6 +172,11 @@ const char *dr_q_migration(int64_t version);
 /* upgrade.c: converts what SQL cannot, in a queue that had the version `from`. Call it after the
  * scripts, in their transaction. */
 DR_MUST enum dr_code dr_q_upgrade_rows(struct dr_queue *q, int64_t from, struct dr_err *err);
+/* sealing.c: the upgrade notes that the file may have passwords in clear text, and each opening
+ * then tries to seal them, until one succeeds. */
+DR_MUST enum dr_code dr_q_add_url_functions(struct dr_sqlite *file, struct dr_err *err);
+DR_MUST enum dr_code dr_q_note_clear_passwords(struct dr_queue *q, struct dr_err *err);
+enum dr_code dr_q_seal_clear_passwords(struct dr_queue *q, struct dr_err *err);
 /* migrate.c: add and remove the triggers that keep everybody from writing to a closed folder. */
 DR_MUST enum dr_code dr_q_block_writes(struct dr_queue *q, struct dr_err *err);
 DR_MUST enum dr_code dr_q_allow_writes(struct dr_queue *q, struct dr_err *err);

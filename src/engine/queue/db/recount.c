@@ -33,7 +33,7 @@ enum dr_code dr_queue_next_interrupted(struct dr_queue *q, const struct dr_op *o
         "SELECT min(id+0) FROM operations o WHERE " QUEUE_UNSETTLED " AND id+0>?1 AND"
         " steps_unknown+steps_cancelled>0 AND"
         " id<>?2 AND (parent_id=0 OR parent_id NOT IN (?2, ?3)) AND"
-        " store_url=?4 AND archive_days+0>0 AND archive_expired=0 AND"
+        " open_url(store_url)=open_url(?4) AND archive_days+0>0 AND archive_expired=0 AND"
         " is_rolling_back=0 AND NOT " IS_OVERTAKEN;
     return dr_q_int(&q->r, op_id_out, 0, err, sql, "iiis", after, op->id, op->parent_id,
                     op->store_url);

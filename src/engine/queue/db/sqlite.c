@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The queue in the file DIR/queue.db: opening, migrating, statements and transactions. */
+/* The queue in the file DIR/queue.db: opening, migrating, statements and transactions. The
+ * passwords of URLs are sealed in every text that is bound, and opened in every one that is read.
+ */
 #include <assert.h>
 #include <errno.h>
 #include <inttypes.h>
@@ -12,6 +14,7 @@
 #include "base/backoff.h"
 #include "base/fault.h"
 #include "base/file.h"
+#include "base/sealed_url.h"
 #include "base/words.h"
 #include "engine/queue/db/queue_private.h"
 
@@ -19,6 +22,9 @@
 constexpr int SCHEMA_WITH_SENTENCES = 4;
 /* The last version whose files had the columns c0 to c9. */
 constexpr int64_t SCHEMA_WITH_NUMBERED_COUNTS = 12;
+/* The last version that kept passwords in clear text. */
+constexpr int64_t SCHEMA_WITH_CLEAR_PASSWORDS = 12;
+constexpr size_t OPENED_BLOCK_BYTES = 1024;
 
 /* Another process may create the schema between these reads. Counting the tables first means that
  * its tables are never seen without its application id. */
@@ -108,6 +114,9 @@ static enum dr_code upgrade_schema(struct dr_queue *q, int64_t from, struct dr_e
         }
     }
     DR_TRY(dr_q_upgrade_rows(q, from, err));
+    if (from <= SCHEMA_WITH_CLEAR_PASSWORDS) {
+        DR_TRY(dr_q_note_clear_passwords(q, err));
+    }
     return q->is_closed ? dr_q_block_writes(q, err) : DR_OK;
 }
 
@@ -173,11 +182,13 @@ static enum dr_code open_files(struct dr_queue *q, bool must_exist, struct dr_er
     if (!is_there) {
         DR_TRY(dr_dir_make(q->dir, err));
     }
+    dr_sealed_url_set_folder(q->dir);
     dr_q_make_room_to_open(q);
     DR_TRY(dr_sqlite_open(&q->w.file, q->db_path, DR_SQLITE_CREATE, QUEUE_BUSY_MS, err));
     DR_TRY(
         check_identity(q, &version, err)); /* before anything is changed in somebody else's file */
     DR_TRY(switch_to_wal(q, err));
+    DR_TRY(dr_q_add_url_functions(&q->w.file, err));
     DR_TRY(dr_sqlite_exec(&q->w.file,
                           "PRAGMA synchronous=FULL; PRAGMA secure_delete=ON;"
                           "PRAGMA wal_autocheckpoint=4000; PRAGMA cache_size=-8000;"
@@ -192,7 +203,11 @@ static enum dr_code open_files(struct dr_queue *q, bool must_exist, struct dr_er
     if (!is_there) {
         DR_TRY(dr_dir_sync(q->dir, err));
     }
+    if (is_there) {
+        (void)dr_q_seal_clear_passwords(q, nullptr); /* the next opening tries again */
+    }
     DR_TRY(dr_sqlite_open(&q->r.file, q->db_path, 0, QUEUE_BUSY_MS, err));
+    DR_TRY(dr_q_add_url_functions(&q->r.file, err));
     return dr_sqlite_exec(&q->r.file, "PRAGMA query_only=1; PRAGMA cache_size=-2000;", err);
 }
 
@@ -202,6 +217,21 @@ static void close_file(struct queue_conn *c)
 }
 
 /* ---- statements ---- */
+
+static int bind_value(sqlite3_stmt *st, int n, const struct dr_value *v)
+{
+    if (v->type == DR_V_INT) {
+        return sqlite3_bind_int64(st, n, v->i);
+    }
+    if (v->type != DR_V_TEXT) {
+        return sqlite3_bind_blob64(st, n, v->data, v->len, SQLITE_STATIC);
+    }
+    DR_AUTO(str) struct dr_str sealed = {};
+    if (v->data != nullptr && dr_sealed_url_seal(v->data, &sealed)) {
+        return sqlite3_bind_text(st, n, sealed.data, -1, SQLITE_TRANSIENT);
+    }
+    return sqlite3_bind_text(st, n, v->data, -1, SQLITE_STATIC);
+}
 
 static enum dr_code start(struct queue_statement *st, const struct dr_value *value, unsigned count,
                           struct dr_err *err)
@@ -213,11 +243,7 @@ static enum dr_code start(struct queue_statement *st, const struct dr_value *val
     }
     (void)sqlite3_reset(st->impl);
     for (int n = 1; n <= (int)count; n++) {
-        const struct dr_value *v = &value[n - 1];
-        const int bound = v->type == DR_V_INT ? sqlite3_bind_int64(st->impl, n, v->i)
-                          : v->type == DR_V_TEXT
-                              ? sqlite3_bind_text(st->impl, n, v->data, -1, SQLITE_STATIC)
-                              : sqlite3_bind_blob64(st->impl, n, v->data, v->len, SQLITE_STATIC);
+        const int bound = bind_value(st->impl, n, &value[n - 1]);
         if (bound != SQLITE_OK) {
             DR_TRY(dr_sqlite_fail(&st->conn->file, bound, "binding a value", err));
         }
@@ -238,7 +264,23 @@ static enum dr_code run(struct queue_statement *st, const struct dr_value *value
 
 static enum dr_code step(struct queue_statement *st, bool *has_row_out, struct dr_err *err)
 {
+    if (st->opened != nullptr) {
+        dr_arena_reset(st->opened);
+    }
     return dr_sqlite_step(&st->conn->file, st->impl, has_row_out, err);
+}
+
+static void open_text(struct queue_statement *st, struct dr_value *v)
+{
+    DR_AUTO(str) struct dr_str opened = {};
+    if (v->data == nullptr || !dr_sealed_url_open(v->data, &opened)) {
+        return;
+    }
+    if (st->opened == nullptr) {
+        st->opened = dr_arena_create(OPENED_BLOCK_BYTES);
+    }
+    v->data = dr_arena_strdup(st->opened, opened.data);
+    v->len = opened.len;
 }
 
 static struct dr_value column(struct queue_statement *st, int at)
@@ -260,6 +302,9 @@ static struct dr_value column(struct queue_statement *st, int at)
         return v;
     }
     v.len = (size_t)sqlite3_value_bytes(cell);
+    if (v.type == DR_V_TEXT) {
+        open_text(st, &v);
+    }
     return v;
 }
 
@@ -271,6 +316,8 @@ static void reset(struct queue_statement *st)
 static void finalize(struct queue_statement *st)
 {
     (void)sqlite3_finalize(st->impl);
+    dr_arena_destroy(st->opened);
+    st->opened = nullptr;
 }
 
 /* ---- transactions ---- */

@@ -22,6 +22,7 @@ struct queue_statement {
     const char *source;
     char *text; /* in the connection's dialect */
     void *impl;
+    struct dr_arena *opened; /* SQLite: the texts of the present row that had sealed passwords */
 };
 
 struct queue_conn {
