@@ -10,6 +10,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "base/host.h"
 #include "base/named.h"
 #include "base/password.h"
 #include "base/text.h"
@@ -37,6 +38,7 @@ enum action {
     SERVER_OPTIONS,
     SERVER_TYPE,
     POOLED,
+    CLEARTEXT,
     SKIP,
 };
 enum { MY = 1U << DR_SQL_MARIADB, PG = 1U << DR_SQL_POSTGRES };
@@ -85,11 +87,13 @@ static const struct rule {
     {" sslpassword ", PG, LIBPQ, .target = "sslpassword"},
     {" targetservertype ", PG, SERVER_TYPE, .target = "target_session_attrs"},
     {" pgbouncer ", PG, .action = POOLED},
+    {" allowcleartextpassword allowcleartextpasswords allowpublickeyretrieval ", MY | PG,
+     .action = CLEARTEXT},
     /* Sessions always use full UTF-8. The rest tunes an application's own driver or pool. */
     {" clientencoding charset characterencoding useunicode connectionlimit pooltimeout "
      "sockettimeout writetimeout statementcachesize preparedstatementcachesize preparethreshold "
      "maxconnectionlifetime maxidleconnectionlifetime servertimezone binaryprefix localinfile "
-     "allowpublickeyretrieval autoreconnect ssldisabled sslfactory authplugin ",
+     "autoreconnect ssldisabled sslfactory authplugin ",
      MY | PG, .action = SKIP},
 };
 
@@ -155,6 +159,30 @@ const char *dr_sql_tls_name(enum dr_sql_tls tls)
 {
     static const char *const names[] = {"disable", "prefer", "require", "verify-ca", "verify-full"};
     return names[tls];
+}
+
+bool dr_sqldb_hosts_are_local(const char *hosts)
+{
+    for (struct dr_url_part rest = {hosts, strlen(dr_or_empty(hosts))}; rest.len > 0;) {
+        const struct dr_url_part part = dr_url_next(&rest, ',');
+        const bool is_socket = part.len == 0 || part.at[0] == '/' || part.at[0] == '@';
+        const bool is_v6 = memchr(part.at, ':', part.len) != nullptr;
+        DR_AUTO(free) char *text = dr_asprintf(is_v6 ? "[%.*s]" : "%.*s", (int)part.len, part.at);
+        struct dr_host host;
+        if (!is_socket && !(dr_host_parse(text, strlen(text), &host) && host.is_loopback)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+enum dr_code dr_sqldb_fail_cleartext(const char *shown, struct dr_err *err)
+{
+    return dr_fail(err, DR_DENIED,
+                   "connect: %s: the server asks for the password itself, and is not verified, so "
+                   "it was not sent; add sslmode=verify-ca&sslrootcert=FILE to the URL, or "
+                   "allow_cleartext_password=true if you trust the network",
+                   shown);
 }
 
 static void set_text(char **to, const char *value)
@@ -330,6 +358,9 @@ static enum dr_code apply_rule(struct reader *r, const struct rule *rule, const 
         return set_schemas(r, value, rule->action == SCHEMA);
     case POOLED:
         u->is_pooled = is_among(value, " true 1 ");
+        break;
+    case CLEARTEXT:
+        u->allows_cleartext = is_among(value, " true 1 yes on ");
         break;
     case SKIP:
         break;

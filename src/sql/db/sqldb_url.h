@@ -30,7 +30,8 @@ struct dr_sqldb_url {
     struct dr_str libpq;              /* other options: a name, a NUL, its value, a NUL */
     uint32_t port;                    /* 0: left to the driver */
     enum dr_sql_tls tls;
-    bool is_tls_exact; /* otherwise variables and files may ask for more */
+    bool is_tls_exact;     /* otherwise variables and files may ask for more */
+    bool allows_cleartext; /* the password may go to a server that is not verified */
     bool has_port, has_connect_limit, is_pooled, is_login_temporary;
     uint32_t connect_s; /* time limits in seconds, at least 1 */
     uint32_t read_s;
@@ -53,6 +54,10 @@ uint32_t dr_sqldb_url_lock_s(const struct dr_sqldb_url *u);
 /* Reads a mode as PostgreSQL or MySQL names it. */
 DR_MUST bool dr_sql_tls_parse(const char *name, enum dr_sql_tls *out);
 const char *dr_sql_tls_name(enum dr_sql_tls tls); /* PostgreSQL's */
+/* Whether each of a comma-separated list is a loopback address or a socket. NULL and "" are. */
+bool dr_sqldb_hosts_are_local(const char *hosts);
+/* DR_DENIED, for a login that was ended because the server wanted the password itself. */
+enum dr_code dr_sqldb_fail_cleartext(const char *shown, struct dr_err *err);
 /* Appends "&name=value", percent-encoded. */
 void dr_sqldb_url_add(struct dr_str *options, const char *name, const char *value);
 

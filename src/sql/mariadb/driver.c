@@ -122,23 +122,23 @@ static enum dr_code connect_server(struct mariadb_link_conn *c, const struct dr_
         return dr_fail_nomem(err);
     }
     DR_TRY(set_options(c, u, err));
-    enum dr_code rc = DR_OK;
-    /* FOUND_ROWS: an UPDATE counts the rows it matched, as PostgreSQL does. Several statements in
-     * one text stay off. */
-    if (mysql_real_connect(c->mysql, u->socket != nullptr ? nullptr : u->host, u->user,
-                           u->password == nullptr ? "" : u->password, u->database, u->port,
-                           u->socket, CLIENT_FOUND_ROWS) == nullptr) {
-        rc = mariadb_link_fail_conn(c, err);
-        dr_wrap(err, "connect");
-        return rc;
-    }
-    if (u->tls >= DR_SQL_TLS_REQUIRE && u->socket == nullptr &&
-        mysql_get_ssl_cipher(c->mysql) == nullptr) {
+    struct mariadb_link_guard guard;
+    const bool is_connected = mariadb_link_connect_guarded(c->mysql, u, &guard);
+    if (guard.lacks_tls ||
+        (is_connected && guard.needs_tls && mysql_get_ssl_cipher(c->mysql) == nullptr)) {
         return dr_fail(err, DR_DENIED,
                        "%s: the server offers no TLS, which the URL requires; switch it on there",
                        c->shown);
     }
-    return DR_OK;
+    if (is_connected) {
+        return DR_OK;
+    }
+    if (guard.has_kept_password) {
+        return dr_sqldb_fail_cleartext(c->shown, err);
+    }
+    const enum dr_code rc = mariadb_link_fail_conn(c, err);
+    dr_wrap(err, "connect");
+    return rc;
 }
 
 static enum dr_code log_in(struct mariadb_link_conn *c, struct dr_sqldb_url *u, struct dr_err *err)

@@ -34,6 +34,14 @@ enum dr_code mariadb_link_fail_conn(struct mariadb_link_conn *c, struct dr_err *
 enum dr_code mariadb_link_fail_stmt(struct mariadb_link_conn *c, MYSQL_STMT *stmt,
                                     struct dr_err *err);
 
+struct mariadb_link_guard {
+    bool needs_tls, verifies_tls, may_send_password;
+    bool lacks_tls, has_kept_password; /* why the guard has ended the login */
+};
+/* login_guard.c: mysql_real_connect, which sends nothing that the URL does not allow. */
+DR_MUST bool mariadb_link_connect_guarded(MYSQL *mysql, const struct dr_sqldb_url *u,
+                                          struct mariadb_link_guard *out);
+
 /* client_file.c: fills in `u`, and appends to `options` (or NULL) what a stored URL must repeat. */
 DR_MUST enum dr_code mariadb_link_fill_url(struct dr_sqldb_url *u, struct dr_str *options,
                                            struct dr_err *err);

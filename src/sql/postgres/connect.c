@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "sql/postgres/postgres_private.h"
 
@@ -45,6 +46,9 @@ struct target {
     struct dr_str text;
     PQconninfoOption *given, *filled;
     char *default_host; /* the socket's folder, if nothing names a host */
+    uint32_t limit_s;
+    bool forbids_cleartext;
+    bool needs_guard; /* libpq cannot forbid that itself */
 };
 
 static void dr_auto_target(struct target *t)
@@ -162,22 +166,61 @@ static uint32_t add_defaults(struct target *t, const struct dr_sqldb_url *u)
     return (uint32_t)limit_s;
 }
 
+/* libpq checks nothing in the mode "require" if the authority's file is missing. */
+static bool verifies_server(const struct target *t, const struct dr_sqldb_url *u)
+{
+    enum dr_sql_tls tls = DR_SQL_TLS_OFF;
+    if (!dr_sql_tls_parse(value_of(t->filled, "sslmode"), &tls) || tls < u->tls) {
+        tls = u->tls;
+    }
+    return tls >= DR_SQL_TLS_VERIFY_CA ||
+           strcmp(value_of(t->filled, "gssencmode"), "require") == 0 ||
+           (tls == DR_SQL_TLS_REQUIRE && access(value_of(t->filled, "sslrootcert"), R_OK) == 0);
+}
+
+/* Whoever sets require_auth has chosen the methods. */
+static void forbid_cleartext(struct target *t, const struct dr_sqldb_url *u)
+{
+    const char *addresses = value_of(t->filled, "hostaddr");
+    const char *hosts = addresses[0] != '\0' ? addresses : value_of(t->filled, "host");
+    t->forbids_cleartext = !u->allows_cleartext && !dr_sqldb_hosts_are_local(hosts) &&
+                           !verifies_server(t, u) && value_of(t->filled, "require_auth")[0] == '\0';
+    t->needs_guard = t->forbids_cleartext && find(t->filled, "require_auth")->keyword == nullptr;
+    if (t->forbids_cleartext && !t->needs_guard) {
+        add(&t->text, "require_auth", "!password");
+    }
+}
+
+static enum dr_code fail_connect(struct pg_conn *c, const struct target *t, struct dr_err *err)
+{
+    const char *password = PQpass(c->pq);
+    const bool has_kept_password =
+        t->needs_guard ? strstr(PQerrorMessage(c->pq), PQnoPasswordSupplied) != nullptr
+                       : strstr(PQerrorMessage(c->pq), "\"!password\"") != nullptr;
+    if (t->forbids_cleartext && has_kept_password && password != nullptr && password[0] != '\0') {
+        c->is_lost = true;
+        return dr_sqldb_fail_cleartext(c->shown, err);
+    }
+    return postgres_fail_connect(c, err);
+}
+
 /* Connects with an overall timeout, because libpq's applies to each address. Errors are verbose
  * meanwhile, since only that form includes the SQLSTATE. */
-static enum dr_code connect_one(struct pg_conn *c, uint32_t limit_s, struct dr_err *err)
+static enum dr_code poll_connection(struct pg_conn *c, const struct target *t, struct dr_err *err)
 {
-    dr_mono_ms until = dr_mono_now() + (dr_mono_ms)limit_s * 1000;
+    dr_mono_ms until = dr_mono_now() + (dr_mono_ms)t->limit_s * 1000;
     PostgresPollingStatusType status = PGRES_POLLING_WRITING;
+    bool has_read = false;
     (void)PQsetErrorVerbosity(c->pq, PQERRORS_VERBOSE);
     while (status != PGRES_POLLING_OK) {
         if (status == PGRES_POLLING_FAILED) {
-            return postgres_fail_connect(c, err);
+            return fail_connect(c, t, err);
         }
         if (!postgres_wait(c->pq, status == PGRES_POLLING_WRITING, until)) {
             return dr_fail(err, DR_UNREACHABLE, "connect: %s: no answer within %u s", c->shown,
-                           limit_s);
+                           t->limit_s);
         }
-        status = PQconnectPoll(c->pq);
+        status = t->needs_guard ? postgres_poll_guarded(c->pq, &has_read) : PQconnectPoll(c->pq);
     }
     (void)PQsetErrorVerbosity(c->pq, PQERRORS_DEFAULT);
     return DR_OK;
@@ -193,27 +236,57 @@ static void take_notice(void *arg, const PGresult *result)
     }
 }
 
-static enum dr_code connect_target(struct pg_conn *c, struct target *t,
-                                   const struct dr_sqldb_url *u, struct dr_err *err)
+static enum dr_code connect_once(struct pg_conn *c, const struct target *t, bool is_blocking,
+                                 struct dr_err *err)
 {
-    const char *host = t->default_host != nullptr ? t->default_host : value_of(t->filled, "host");
-    const uint32_t limit_s = add_defaults(t, u);
-    (void)snprintf(c->shown, sizeof c->shown, "%.128s:%.40s/%.64s",
-                   host[0] != '\0' ? host : value_of(t->filled, "hostaddr"),
-                   value_of(t->filled, "port"), value_of(t->filled, "dbname"));
-    /* Only the blocking call goes on to the next host when one is silent. */
-    const bool has_several =
-        strchr(host, ',') != nullptr || strchr(value_of(t->filled, "hostaddr"), ',') != nullptr;
-    c->pq = has_several ? PQconnectdb(t->text.data) : PQconnectStart(t->text.data);
+    c->pq = is_blocking ? PQconnectdb(t->text.data) : PQconnectStart(t->text.data);
     if (c->pq == nullptr) {
         return dr_fail_nomem(err);
     }
     (void)PQsetNoticeReceiver(c->pq, take_notice, c);
     if (PQstatus(c->pq) == CONNECTION_BAD) {
-        DR_TRY(postgres_fail_connect(c, err));
-    } else {
-        DR_TRY(has_several ? DR_OK : connect_one(c, limit_s, err));
+        return fail_connect(c, t, err);
     }
+    return is_blocking ? DR_OK : poll_connection(c, t, err);
+}
+
+/* Leaves out the first `count` hosts. False if none is left. */
+static bool skip_hosts(struct target *t, size_t count)
+{
+    static const char *const lists[] = {"host", "hostaddr", "port"};
+    bool has_more = false;
+    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+        const char *rest = value_of(t->filled, lists[i]);
+        for (size_t n = 0; n < count && rest != nullptr; n++) {
+            rest = strchr(rest, ',') == nullptr ? nullptr : strchr(rest, ',') + 1;
+        }
+        add(&t->text, lists[i], rest);
+        has_more = has_more || rest != nullptr;
+    }
+    return has_more;
+}
+
+static enum dr_code connect_target(struct pg_conn *c, struct target *t,
+                                   const struct dr_sqldb_url *u, struct dr_err *err)
+{
+    const char *host = t->default_host != nullptr ? t->default_host : value_of(t->filled, "host");
+    t->limit_s = add_defaults(t, u);
+    forbid_cleartext(t, u);
+    (void)snprintf(c->shown, sizeof c->shown, "%.128s:%.40s/%.64s",
+                   host[0] != '\0' ? host : value_of(t->filled, "hostaddr"),
+                   value_of(t->filled, "port"), value_of(t->filled, "dbname"));
+    /* Only the blocking call goes on to the next host when one is silent. The guard must poll, so
+     * it starts again after a timeout. */
+    const bool has_several =
+        strchr(host, ',') != nullptr || strchr(value_of(t->filled, "hostaddr"), ',') != nullptr;
+    enum dr_code rc = connect_once(c, t, has_several && !t->needs_guard, err);
+    for (size_t n = 1;
+         rc == DR_UNREACHABLE && PQstatus(c->pq) != CONNECTION_BAD && skip_hosts(t, n); n++) {
+        PQfinish(c->pq);
+        dr_err_clear(err);
+        rc = connect_once(c, t, false, err);
+    }
+    DR_TRY(rc);
     return PQsetnonblocking(c->pq, 1) == 0 ? DR_OK : postgres_fail_conn(c, err);
 }
 

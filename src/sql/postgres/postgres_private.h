@@ -34,6 +34,10 @@ DR_MUST enum dr_code postgres_connect(struct pg_conn *c, const struct dr_sqldb_u
 void postgres_export_login(void *impl, struct dr_str *out);
 DR_MUST enum dr_code postgres_complete(const char *url, struct dr_str *options, struct dr_err *err);
 
+/* login_guard.c: PQconnectPoll, which fails for lack of a password if the server wants it in clear
+ * text. *has_read is its state, and begins as false. */
+PostgresPollingStatusType postgres_poll_guarded(PGconn *pq, bool *has_read);
+
 /* session.c: the statements that are sent, in one round trip, for one of the caller's. */
 struct postgres_batch {
     struct dr_str list; /* each ended by a NUL; the caller frees it, also after a failure */

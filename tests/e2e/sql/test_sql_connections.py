@@ -5,11 +5,13 @@
 
 drover runs with an empty home folder and without PG* and MYSQL_* variables. Every address is one of a test's servers.
 """
+import concurrent.futures
 import json
 import os
 import pathlib
 import shutil
 import socket
+import struct
 import subprocess
 import sys
 import urllib.parse
@@ -284,6 +286,15 @@ def an_option_file_that_asks_for_tls_refuses_clear_text(db):
     assert "ssl-mode=require" in reaches(db.url, "ssl")["store"]
 
 
+def start_tls(db):
+    data = pathlib.Path(db.folder, "data")
+    shutil.chown(shutil.copy(db.top / "server.key", data), data.owner())
+    (data / "server.key").chmod(0o600)
+    db.admin(f"ALTER SYSTEM SET ssl_cert_file = '{db.top}/server.pem'; ALTER SYSTEM SET ssl_ca_file = '{db.top}/ca.pem';"
+             "ALTER SYSTEM SET ssl = on; SELECT pg_reload_conf();")
+    until(lambda: db.sql("SHOW ssl;") == "on\n")
+
+
 @case("postgres")
 def certificates_of_postgresql(db):
     db.reaches(db.url, PGSSLMODE="", PGGSSENCMODE="")
@@ -291,18 +302,80 @@ def certificates_of_postgresql(db):
     db.reaches(db.url, code=STORE, PGSSLMODE="require")
     db.reaches(f"{db.url}?ssl=false", code=STORE, PGSSLMODE="require")
     db.reaches(f"{db.url}?ssl=true", code=STORE, PGSSLMODE="disable")
-    data = pathlib.Path(db.folder, "data")
-    shutil.chown(shutil.copy(db.top / "server.key", data), data.owner())
-    (data / "server.key").chmod(0o600)
-    (data / "pg_hba.conf").write_text("hostssl all client all cert\n" + (data / "pg_hba.conf").read_text())
-    db.admin(f"CREATE ROLE client LOGIN IN ROLE drover; ALTER SYSTEM SET ssl_cert_file = '{db.top}/server.pem';"
-             f"ALTER SYSTEM SET ssl_ca_file = '{db.top}/ca.pem'; ALTER SYSTEM SET ssl = on; SELECT pg_reload_conf();")
-    until(lambda: db.sql("SHOW ssl;") == "on\n")
+    rules = pathlib.Path(db.folder, "data/pg_hba.conf")
+    rules.write_text("hostssl all client all cert\n" + rules.read_text())
+    db.admin("CREATE ROLE client LOGIN IN ROLE drover;")
+    start_tls(db)
     db.reaches(db.url, PGSSLMODE="verify-ca", PGSSLROOTCERT="ca.pem")
     db.reaches(f"{db.url}?ssl=true", code=STORE, PGSSLMODE="verify-full", PGSSLROOTCERT="ca.pem")
     db.reaches(f"jdbc:{db.url}?ssl=true&sslrootcert=ca.pem", code=STORE)  # JDBC checks the name
     db.reaches(f"postgres://client@{db.address}/drover", code=STORE)
     db.reaches(f"postgres://client@{db.address}/drover?sslcert=client.pem&sslkey=client.key")
+
+
+# ---- passwords in clear text ----
+
+REMOTE = "127.1"  # reaches this machine, but is not one of the spellings that count as loopback
+ALLOWED, VERIFIED = "allow_cleartext_password=true", "sslmode=verify-ca&sslrootcert=ca.pem"
+
+
+def keeps_password(db, url):
+    assert "allow_cleartext_password" in db.reaches(url, code=STORE)
+
+
+@case("postgres")
+def postgresql_gets_a_clear_password_only_if_it_is_verified(db):
+    url = db.url.replace("127.0.0.1", REMOTE)
+    start_tls(db)
+    for mode in "disable", "require":
+        db.reaches(f"{url}?sslmode={mode}")
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        db.reaches(url.replace("@", f"@{REMOTE}:{silent.getsockname()[1]},") + "?connect_timeout=2")
+    db.admin("CREATE ROLE plain LOGIN PASSWORD 'invented' IN ROLE drover;")
+    rules = pathlib.Path(db.folder, "data/pg_hba.conf")
+    rules.write_text("host all plain all password\n" + rules.read_text())
+    db.admin("SELECT pg_reload_conf();")
+    url = url.replace(db.login, "plain:invented")
+    for options in "sslmode=disable", "sslmode=prefer&sslrootcert=ca.pem", "sslmode=require&sslrootcert=none.pem":
+        keeps_password(db, f"{url}?{options}")
+    db.write(".pgpass", "*:*:*:plain:invented")
+    keeps_password(db, url.replace(":invented", ""))
+    for allowed in f"{url}?{ALLOWED}", f"{url}?{VERIFIED}", url.replace(REMOTE, "127.0.0.1"):
+        db.reaches(allowed)
+
+
+@case("mysql")
+def mysql_gets_a_clear_password_only_if_it_is_verified(db):
+    db.admin("CREATE USER sha IDENTIFIED WITH caching_sha2_password BY 'invented'; GRANT ALL ON drover.* TO sha;")
+    url = f"mysql://sha:invented@{REMOTE}:{db.port}/drover"
+    for allowed in f"{url}?{ALLOWED}", f"{url}?{VERIFIED}", url.replace(REMOTE, "127.0.0.1"):
+        db.admin("FLUSH PRIVILEGES;")  # the server forgets the hashes
+        keeps_password(db, url)
+        keeps_password(db, f"{url}?ssl-mode=DISABLED")
+        db.reaches(allowed)
+        db.reaches(url)
+
+
+@case("mariadb")
+def a_server_without_tls_gets_no_login_that_it_must_not_see(db):
+    def received(plugin, options):
+        greeting = (b"\x0a8.0.35\0" + struct.pack("<I8sxHBHHB10x", 1, b"s" * 8, 0xF7FF, 45, 2, 0x3F, 21)
+                    + b"s" * 12 + b"\0" + plugin + b"\0")
+        with socket.create_server(("127.0.0.1", 0)) as server, concurrent.futures.ThreadPoolExecutor() as threads:
+            server.settimeout(60)
+            url = f"mysql://app:invented@{REMOTE}:{server.getsockname()[1]}/shop?{options}"
+            run = threads.submit(db.reaches, url, code=STORE)
+            with server.accept()[0] as link:
+                server.close()
+                link.sendall(struct.pack("<I", len(greeting)) + greeting)
+                data = link.recv(4096)
+            run.result()
+            return data
+
+    db.reaches(db.url.replace("127.0.0.1", REMOTE))
+    assert b"app" not in received(b"mysql_native_password", "ssl-mode=REQUIRED")
+    assert b"invented" not in received(b"mysql_clear_password", "ssl-ca=ca.pem")
+    assert b"invented" in received(b"mysql_clear_password", ALLOWED)
 
 
 # ---- replicas ----
