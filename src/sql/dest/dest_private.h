@@ -24,6 +24,13 @@ DR_MUST enum dr_code dest_add_create(struct dr_sqldb *db, const char *schema,
 DR_MUST enum dr_code dest_describe(struct dr_sqldb *db, const char *schema, const char *name,
                                    struct dr_sql_table **out, struct dr_err *err);
 
+/* ---- readers.c ---- */
+
+/* Requires a decision if the new table would have more readers than the purged one, or may have. */
+DR_MUST enum dr_code dest_check_readers(const struct dr_dest_survey *s, struct dr_sqldb *source,
+                                        struct dr_sqldb *db, struct dr_arena *a,
+                                        struct dr_err *err);
+
 /* ---- ledger.c ---- */
 
 #define DEST_LEDGER "drover_moves"

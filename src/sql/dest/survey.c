@@ -455,6 +455,19 @@ static enum dr_code check_name_free(const struct survey *x, struct dr_err *err)
                : DR_OK;
 }
 
+/* In the purged table's own database, the grants that apply are those that it has too. */
+static enum dr_code check_readers(const struct survey *x, struct dr_err *err)
+{
+    bool is_beside = false;
+    if (x->table != nullptr || x->dialect != DR_SQL_MARIADB) {
+        return DR_OK;
+    }
+    if (strcmp(x->s->dest.schema, x->from->schema) == 0) {
+        DR_TRY(is_same_location(x, &is_beside, err));
+    }
+    return is_beside ? DR_OK : dest_check_readers(x->s, x->source, x->db, x->arena, err);
+}
+
 static enum dr_code check_destination(struct survey *x, struct dr_err *err)
 {
     const struct dr_dest_table *to = &x->s->dest;
@@ -481,6 +494,7 @@ static enum dr_code check_destination(struct survey *x, struct dr_err *err)
                                          x->table == nullptr ? to->table : DEST_LEDGER, nullptr,
                                          x->arena, x->s->warnings, err));
     }
+    DR_TRY(check_readers(x, err));
     if (x->s->is_read_only_dry_run) {
         dr_warn(x->s->warnings, DR_WARN_NOT_CHECKED,
                 "the right to create and write the history table and " DEST_LEDGER

@@ -406,6 +406,29 @@ def the_plan_refuses_a_history_table_without_transactions_or_on_a_read_only_serv
     assert "read-only" in Move(file).run(dest=db.url, code=REFUSED)
 
 
+@case("mariadb", long=INNODB)
+def a_new_history_table_gets_no_more_readers_than_the_purged_one(db):
+    def move(*options, **expected):
+        m = Move(db)
+        decision = f"more-readers:past.{m.history}"
+        return decision, m.run("--dest-database", "past", *(word.format(decision) for word in options), **expected)
+
+    def is_refused():
+        decision, said = move(code=REFUSED)
+        assert decision in said, said
+        return said
+
+    db.admin("CREATE DATABASE past; GRANT ALL ON past.* TO drover;")
+    assert "mysql.db" in is_refused()
+    move("--accept", "{}")
+    db.admin("".join(f"GRANT SELECT ON mysql.{table} TO drover;" for table in ("user", "db", "tables_priv")))
+    move()
+    db.admin("CREATE USER analyst; GRANT SELECT ON `pa%`.* TO analyst;")
+    assert "analyst" in is_refused()
+    db.admin("GRANT SELECT ON drover.* TO analyst;")
+    move()
+
+
 @case("postgres")
 def partitions_schemas_and_own_types_of_postgres(db):
     db.sql("""CREATE TYPE mood AS ENUM ('sad', 'ok'); CREATE SCHEMA past;
@@ -452,7 +475,9 @@ def move_every_type(source, dest):
         source.sql(f"CREATE TABLE {table} (id int, k varchar(9), {columns}{key});"
                    f"INSERT INTO {table} VALUES (1, 'k', {', '.join(t[1] for t in types)});"
                    f"INSERT INTO {table} (id, k) VALUES (2, 'k'), (3, 'k');")
-        source.purge(table, "id < 3", "--dest", dest.url, "--into", f"{table}_all", *layout)
+        is_foreign = dest.dialect == "mariadb" and source is not dest
+        readers = ("--accept", f"more-readers:drover.{table}_all") * is_foreign
+        source.purge(table, "id < 3", "--dest", dest.url, "--into", f"{table}_all", *layout, *readers)
         shown = {f"c{n}": t[2] for n, t in enumerate(types) if t[2] and source.dialect != dest.dialect}
         row = dest.rows(f"{table}_all", "id = 1", ", ".join(["id", *shown]))[0]
         assert row.replace("|", "\t").split("\t") == ["1", *shown.values()], (source.kind, dest.kind, row)
