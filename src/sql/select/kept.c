@@ -10,7 +10,8 @@
  * A batch is then an ordinary update. The slice also has a hash of the columns from which each
  * value was computed, so that a row in which the application has changed them is skipped.
  *
- * The cost is that the state holds each value until the archive expires. Memory holds one slice. */
+ * The cost is that the state holds each value until the update has ended. Memory holds one slice.
+ */
 #include "sql/select/kept.h"
 
 #include <inttypes.h>

@@ -291,6 +291,21 @@ def a_job_lists_its_keys_and_cannot_name_a_file(db):
     assert ids(db, "jobbed") == {1, 7, 8, 9}
 
 
+@case("sqlite", "postgres")
+def keys_and_computed_values_leave_the_state_when_no_step_can_need_them(db):
+    db.fill("ranked", "id int PRIMARY KEY, place int", "n, 0", 9)
+    whole = db.rows("ranked")
+    purge_listed(db, "ranked", "3\n")
+    db.drover("rollback", "last", "--yes")
+    assert ask_queue(db, "SELECT count(*) FROM slices") == 0
+    db.drover("sql", "run", "--url", db.url, "--yes", "--allow-all", "--allow-scan",
+              "UPDATE ranked SET place = r.n FROM (SELECT id, row_number() OVER (ORDER BY id DESC) AS n FROM ranked) r"
+              " WHERE r.id = ranked.id")
+    assert db.rows("ranked") != whole and ask_queue(db, "SELECT count(*) FROM slices") == 0
+    db.drover("rollback", "last", "--yes")
+    assert db.rows("ranked") == whole
+
+
 @case("sqlite")
 def a_daemon_takes_a_list_above_the_usual_limit_of_a_body(db):
     db.fill("served", "id integer PRIMARY KEY", "n", 9)

@@ -5,6 +5,7 @@
 #include <text/engine/queue/db/sql/count_stages.sql.h>
 #include <text/engine/queue/db/sql/count_steps.sql.h>
 
+#include "engine/kind.h"
 #include "engine/queue/db/queue_private.h"
 
 enum dr_code dr_q_count_move(struct dr_queue *q, int64_t op_id, uint32_t stage,
@@ -127,6 +128,26 @@ enum dr_code dr_q_drop_slices(struct dr_queue *q, int64_t op_id, struct dr_err *
     return dr_q_run(&q->w, err, sql, "i", op_id);
 }
 
+/* A stopped operation may go on, and so may one that is done, after a partial rollback. An update
+ * and a child can only be rolled back as a whole, and that reads the archive. */
+static enum dr_code drop_spent_slices(struct dr_queue *q, int64_t op_id, enum dr_op_status status,
+                                      struct dr_err *err)
+{
+    DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
+    int64_t has_slices = 0;
+    DR_TRY(dr_q_int(&q->w, &has_slices, 0, err, "SELECT 1 FROM slices WHERE op_id=? LIMIT 1", "i",
+                    op_id));
+    if (has_slices == 0) {
+        return DR_OK;
+    }
+    DR_TRY(dr_q_read_op(&q->w, op_id, op, err));
+    const bool is_whole = op->parent_id != 0 || dr_kinds_is_update(op->kind);
+    if (status == DR_O_ROLLED_BACK || (status == DR_O_DONE && is_whole)) {
+        return dr_q_run(&q->w, err, "DELETE FROM slices WHERE op_id=?", "i", op_id);
+    }
+    return dr_q_drop_slices(q, op_id, err);
+}
+
 enum dr_code dr_q_note_end(struct dr_queue *q, int64_t op_id, struct dr_err *err)
 {
     static const char get[] =
@@ -177,7 +198,7 @@ enum dr_code dr_q_note_end(struct dr_queue *q, int64_t op_id, struct dr_err *err
         DR_TRY(dr_q_add_up_children(q, parent_id != 0 ? parent_id : op_id, err));
     }
     if (is_final) {
-        DR_TRY(dr_q_drop_slices(q, op_id, err));
+        DR_TRY(drop_spent_slices(q, op_id, status, err));
         DR_TRY(parent_id != 0 ? dr_q_wake_for_child(q, parent_id, parent_step, err)
                               : dr_q_share_expiry(q, op_id, err));
     }
