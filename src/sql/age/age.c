@@ -210,9 +210,6 @@ static enum dr_code probe(struct dr_sqldb *db, struct writing *w, struct dr_sql_
                           struct dr_err *err)
 {
     struct probes p = {.is_indexed = selection_leads_index(w->table, w->column)};
-    if (is_date(w) && x->drops_partitions) {
-        add_probe(w, &p, PLACEHOLDER, "@c < '1970-01-02'");
-    }
     if (may_contain_number(w)) {
         add_number_probes(w, &p);
     }
@@ -380,7 +377,7 @@ static void add_before(struct writing *w, struct dr_age_span span)
     }
 }
 
-/* A lower end would keep the first partition from being dropped. */
+/* Zero dates and the like are not old. partition_bounds.c knows this first day too. */
 static void add_lower_end(struct writing *w)
 {
     const struct dr_sql_age *x = w->x;
@@ -389,7 +386,7 @@ static void add_lower_end(struct writing *w)
     } else if (x->type >= DR_TIME_JULIAN) {
         add_number(w, ">=", dr_age_first_s(x->age, x->type));
         dr_str_add(&w->sql, " AND ");
-    } else if (x->type == DR_TIME_TEXT || !x->drops_partitions || x->has_placeholder) {
+    } else {
         add_template(w, "@c >= '1970-01-02' AND ", 0);
     }
     if (x->type == DR_TIME_TEXT) { /* a text's offset is less than a day */

@@ -17,12 +17,11 @@ struct dr_sql_age {
     struct dr_arena *arena;
     const char *schema, *table;
     const struct dr_legal_holds *holds; /* of the store */
-    bool drops_partitions;
     const char *undated_where; /* as the user wrote it; NULL: rows without a time are not counted */
 
     /* Set by dr_sql_age_examine. */
     unsigned seen;        /* as dr_age_choose_type takes it */
-    bool has_placeholder; /* a positive number that is too small, or a date before 1970 */
+    bool has_placeholder; /* a positive number that is too small */
     unsigned digits;      /* 8 or 14 if it holds times such as 20260131 or 20260131100000; else 0 */
     bool are_digits_text;
     dr_wall_ms now;  /* the earliest of the servers' clocks */

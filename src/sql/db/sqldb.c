@@ -511,16 +511,32 @@ enum dr_code dr_sqldb_begin(struct dr_sqldb *db, struct dr_err *err)
     return DR_OK;
 }
 
+/* PostgreSQL runs deferred triggers at the commit. They must see the zone that other clients have.
+ */
+static enum dr_code enter_commit_zone(struct dr_sqldb *db, struct dr_err *err)
+{
+    if (db->tx != TX_OPEN || db->impl == nullptr || db->info.dialect != DR_SQL_POSTGRES ||
+        db->info.zone[0] == '\0') {
+        return DR_OK;
+    }
+    DR_AUTO(free) char *sql = dr_asprintf("SET LOCAL TimeZone = '%s'", db->info.zone);
+    return sqldb_run_plain(db, sql, err);
+}
+
+static enum dr_code prepare_commit(struct dr_sqldb *db, struct dr_err *err)
+{
+    DR_TRY(db->tx == TX_OPEN ? dr_sqldb_watch(db, true, err) : DR_OK);
+    DR_TRY(enter_commit_zone(db, err));
+    return sqldb_pass_fence(db, err);
+}
+
 enum dr_code dr_sqldb_commit(struct dr_sqldb *db, struct dr_err *err)
 {
     if (db->is_pinned) {
         dr_sqldb_rollback(db);
         return dr_fail(err, DR_INTERNAL, "commit on a pinned connection");
     }
-    enum dr_code rc = db->tx == TX_OPEN ? dr_sqldb_watch(db, true, err) : DR_OK;
-    if (rc == DR_OK) {
-        rc = sqldb_pass_fence(db, err);
-    }
+    enum dr_code rc = prepare_commit(db, err);
     if (rc != DR_OK) {
         dr_sqldb_rollback(db);
         return rc;

@@ -216,8 +216,7 @@ def an_age_with_children_may_ask_a_subquery(site):
         assert (ids(site), ids(site, "child")) == ([2, 3], [2])
 
 
-@case(*SERVERS[::2], long=SERVERS)
-def old_partitions_are_dropped(site):
+def make_parts(site):
     ends = [clock(ago(days))[:10] for days in (90, 60, -9)]
     if site.dialect == "postgres":
         site.sql("CREATE TABLE parts (id int, at timestamptz NOT NULL, PRIMARY KEY (id, at)) PARTITION BY RANGE (at);"
@@ -228,7 +227,22 @@ def old_partitions_are_dropped(site):
                  " PARTITION BY RANGE COLUMNS (at) ("
                  + ", ".join(f"PARTITION p{n} VALUES LESS THAN ('{end}')" for n, end in enumerate(ends)) + ");")
     site.sql("INSERT INTO parts VALUES " + ", ".join(f"({n}, '{clock(ago(n))}')" for n in (100, 70, 40, 20)) + ";")
-    keys = {"table": "parts", "older_than": older(), "drop_partitions": True, "allow_scan": True}
+    return {"table": "parts", "older_than": older(), "drop_partitions": True, "allow_scan": True}
+
+
+@case(*SERVERS[::2], long=SERVERS)
+def a_row_that_gets_a_zero_date_after_the_plan_is_not_dropped_with_its_partition(site):
+    make_parts(site)
+    site.drover("sql", "purge", "--url", site.url, "--table", "parts", "--older-than", "30d", "--column", "at",
+                "--drop-partitions", "--allow-scan", "--yes", fault="worker.leased=kill", code=KILLED)
+    site.sql("INSERT INTO parts VALUES (1, '1970-01-01');")
+    site.drover("run", "1", "--yes")
+    assert ids(site, "parts") == [1, 20]
+
+
+@case(*SERVERS[::2], long=SERVERS)
+def old_partitions_are_dropped(site):
+    keys = make_parts(site)
     steps = plan(site, **keys)["steps"] - plan(site, **{**keys, "drop_partitions": False})["steps"]
     run(site, **keys)
     assert (steps, ids(site, "parts")) == (2, [20])

@@ -272,6 +272,22 @@ def jsonb_operators_work(db):
 
 
 @case("postgres")
+def triggers_see_the_zone_of_the_server_or_need_a_decision(db):
+    db.admin("ALTER DATABASE drover SET timezone = 'Asia/Tokyo';")
+    db.fill("keyed", "id int PRIMARY KEY", "n", 5)
+    db.fill("keyless", "id int", "n", 5)
+    db.sql("CREATE TABLE zones (name text); CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS"
+           " $$BEGIN INSERT INTO zones VALUES (current_setting('TimeZone')); RETURN OLD; END$$;"
+           "CREATE CONSTRAINT TRIGGER late AFTER DELETE ON keyed INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION note();"
+           "CREATE TRIGGER soon AFTER DELETE ON keyless FOR EACH ROW EXECUTE FUNCTION note();")
+    db.purge("keyed", "id = 1", "--allow-triggers")
+    assert db.rows("zones", columns="name") == ["Asia/Tokyo"]
+    job = "keyless", "id = 1", "--allow-triggers", "--allow-no-key"
+    assert "utc-triggers:public.keyless" in db.purge(*job, code=REFUSED)
+    db.purge(*job, "--accept", "utc-triggers:public.keyless")
+
+
+@case("postgres")
 def a_delete_trigger_on_one_partition_is_refused(db):
     db.sql("CREATE TABLE split (id int PRIMARY KEY) PARTITION BY RANGE (id);"
            "CREATE TABLE piece PARTITION OF split DEFAULT; INSERT INTO split VALUES (1), (2);"

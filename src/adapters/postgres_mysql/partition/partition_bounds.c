@@ -329,6 +329,25 @@ static bool try_emptying(struct search *s, const struct partition_entry *e)
     return s->found->count > count;
 }
 
+/* An age spares what lies before its first day, so it never covers the lowest partition. That is
+ * dropped all the same if it has no such row, which is checked again once it is detached. */
+static bool is_covered_by_age(struct dr_partition *p, const struct key *k,
+                              const struct partition_entry *e, struct dr_sql_span span,
+                              struct dr_sql_cover *cover)
+{
+    static const char first_day[] = "'1970-01-02'";
+    bool is_covered = false;
+    if (span.is_list || !is_time(k->column) || strstr(p->spec.where, first_day) == nullptr ||
+        !dr_sql_ok(&p->x)) {
+        return false;
+    }
+    span.low = to_value(p, &(struct key){k->column, "@"}, first_day);
+    p->x.rc = dr_sql_covers(cover, p->spec.where, &span, &is_covered, p->x.err);
+    cover->is_indirect = true;
+    is_covered = is_covered && !partition_has_unselected(p, e->rows);
+    return !partition_ignore_error(p, nullptr) && is_covered;
+}
+
 // NOLINTNEXTLINE(misc-no-recursion): LEVELS_MAX limits it
 static void search_level(struct search *s, const char *id, const struct dr_sql_span *outer,
                          int depth)
@@ -349,6 +368,7 @@ static void search_level(struct search *s, const char *id, const struct dr_sql_s
         bool is_covered = false;
         if (has_span && dr_sql_ok(&p->x)) {
             p->x.rc = dr_sql_covers(&cover, p->spec.where, &span, &is_covered, p->x.err);
+            is_covered = is_covered || is_covered_by_age(p, &k, e, span, &cover);
         }
         const char *use = is_covered ? find_use(p, &k, &span) : nullptr;
         if (!is_covered && e->has_partitions && depth < LEVELS_MAX) {

@@ -5,7 +5,7 @@
 
 #include "adapters/postgres_mysql/sql_private.h"
 #include "base/json_build.h"
-#include "data/warning.h"
+#include "data/decision.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/text/sqltext.h"
 #include "sql/walk/index_advice.h"
@@ -593,6 +593,19 @@ static enum dr_code warn_of_brake(struct sql_store *s, struct dr_warnings *warni
     return DR_OK;
 }
 
+/* A row without a key is found by the text of its values, so its DELETE runs in UTC. */
+static void check_trigger_zone(const struct sql_store *s, const struct sql_store_table *t,
+                               struct dr_warnings *warnings)
+{
+    if (s->info->zone[0] != '\0' && t->described->key.count == 0 &&
+        dr_sql_table_fires_users(t->described, DR_SQL_ON_DELETE)) {
+        dr_require_decision(warnings, DR_LOSS_DATA_AT_RISK, "utc-triggers", t->shown,
+                            "%s has no key, so its triggers would run in UTC instead of %s, and "
+                            "write wrong local times; give it a primary key",
+                            t->shown, s->info->zone);
+    }
+}
+
 /* The plan of a large job asks whether the server has clients. With a first reading before the
  * count, it need not wait for a second one. */
 constexpr int WATCHED_ROWS_MIN = 20000;
@@ -621,6 +634,7 @@ static enum dr_code gather(struct sql_store *s, const char *text, struct facts *
         DR_TRY(sql_store_read_clients(s, &(struct dr_health){}, err));
     }
     DR_TRY(sql_store_survey_hypertable(s, &f->walk, f->warnings, err));
+    check_trigger_zone(s, f->walk.table, f->warnings);
     survey->sql->needs_no_key = f->walk.table->time != nullptr;
     const enum dr_code rc = survey_walk(s, f, survey, c, err);
     hint_at_quotes(rc, spec.written, err);

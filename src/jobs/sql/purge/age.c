@@ -99,8 +99,7 @@ enum dr_code dr_sql_purge_settle_age(const struct dr_request *r, struct dr_store
     p->age = (struct dr_sql_age){.age = r->age,
                                  .warnings = r->warnings,
                                  .arena = r->arena,
-                                 .holds = dr_store_legal_holds(store),
-                                 .drops_partitions = p->drops_partitions};
+                                 .holds = dr_store_legal_holds(store)};
     if ((r->is_policy || r->is_dry_run) && !p->is_listed) {
         p->age.undated_where = p->where != nullptr ? p->where : "1 = 1";
     }
