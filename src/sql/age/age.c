@@ -15,6 +15,8 @@
 #include "sql/select/select.h"
 
 constexpr int64_t DAY_S = 86400;
+/* Nothing tells in which zone an application writes. In this one, no row goes early. */
+constexpr int32_t WESTMOST_OFFSET_S = -12 * 3600;
 constexpr size_t DAY_BYTES = 10;
 constexpr int PROBES_MAX = 8;
 constexpr int PLACEHOLDER = DR_TIME_TYPES;
@@ -32,15 +34,12 @@ static const double julian_day_of_1970 = 2440587.5;
 /* In a template, @c is the column, @u the cutoff in UTC, @l the same on a clock without a zone, @d
  * that clock's day, and @s the cutoff in seconds. */
 static const struct dialect {
-    const char *clock; /* gives milliseconds, and the least offset of the server's zone */
+    const char *clock; /* gives milliseconds */
     const char *is_text, *text_before, *instant_before, *instant;
 } dialects[] = {
     [DR_SQL_POSTGRES] =
         {
-            "SELECT (extract(epoch FROM now()) * 1000)::bigint, min(extract(epoch FROM (t AT TIME "
-            "ZONE reset_val) - (t AT TIME ZONE 'UTC')))::bigint FROM pg_catalog.pg_settings, "
-            "generate_series(now() - interval '9 months', now(), '3 months') t WHERE name = "
-            "'TimeZone'",
+            "SELECT (extract(epoch FROM now()) * 1000)::bigint",
             "@c ~ '" DAY "$|" MOMENT "(" IN_UTC "|" WITH_OFFSET "){0,1}$'",
             "CASE WHEN @c ~ '" DAY "$' THEN @c < '@d' ELSE replace(left(@c, 19), 'T', ' ') < CASE "
             "WHEN @c ~ '" MOMENT "$' THEN '@l' WHEN @c ~ '" MOMENT IN_UTC "$' THEN '@u' WHEN @c ~ "
@@ -51,9 +50,7 @@ static const struct dialect {
         },
     [DR_SQL_MARIADB] =
         {
-            "SELECT UNIX_TIMESTAMP() * 1000, MIN(TIMESTAMPDIFF(SECOND, t, CONVERT_TZ(t, '+00:00', "
-            "@@global.time_zone))) FROM (SELECT UTC_TIMESTAMP() t UNION SELECT UTC_TIMESTAMP() - "
-            "INTERVAL 4 MONTH UNION SELECT UTC_TIMESTAMP() - INTERVAL 8 MONTH) seasons",
+            "SELECT UNIX_TIMESTAMP() * 1000",
             "@c REGEXP '" DAY "$|" MOMENT "(" IN_UTC "|" WITH_OFFSET "){0,1}$'",
             "CASE WHEN @c REGEXP '" DAY "$' THEN @c < '@d' WHEN @c REGEXP '" MOMENT "$' THEN "
             "REPLACE(LEFT(@c, 19), 'T', ' ') < '@l' WHEN @c REGEXP '" MOMENT IN_UTC "$' THEN "
@@ -116,7 +113,7 @@ static void add_template(struct writing *w, const char *text, int64_t cutoff_s)
     char utc[DR_AGE_TEXT_BYTES];
     char local[DR_AGE_TEXT_BYTES];
     (void)dr_age_clock_text(cutoff_s, ' ', utc);
-    (void)dr_age_clock_text(dr_age_local_s(w->x->age, cutoff_s, w->x->usual_s), ' ', local);
+    (void)dr_age_clock_text(dr_age_local_s(w->x->age, cutoff_s, WESTMOST_OFFSET_S), ' ', local);
     for (const char *at = text; *at != '\0'; at++) {
         if (*at != '@') {
             dr_str_addc(&w->sql, *at);
@@ -241,9 +238,7 @@ static enum dr_code take_clock(void *arg, const struct dr_value *v, uint32_t cou
 {
     struct dr_sql_age *x = arg;
     const dr_wall_ms now = (dr_wall_ms)number_of(&v[0]);
-    const int32_t offset_s = (int32_t)number_of(&v[1]);
     x->now = x->now == 0 || now < x->now ? now : x->now;
-    x->usual_s = offset_s < x->usual_s ? offset_s : x->usual_s;
     return DR_OK;
 }
 
@@ -259,7 +254,7 @@ static enum dr_code probe_digits(struct dr_sqldb *db, const struct writing *w, s
         w->table->quoted, c, may_contain_number(w) ? "0" : "'1'", c, DIGITS_SAMPLE_ROWS);
     size_t times = 0, last = 0;
     for (size_t i = 0; i < rows.count; i++) {
-        if (dr_age_read_digits(x->age, rows.at[i][0].text, x->usual_s) != 0 &&
+        if (dr_age_read_digits(x->age, rows.at[i][0].text, WESTMOST_OFFSET_S) != 0 &&
             (sql.dialect != DR_SQL_SQLITE || rows.at[i][0].value.type != DR_V_BLOB)) {
             times++;
             last = i;
@@ -290,9 +285,7 @@ static enum dr_code examine(struct dr_sqldb *db, struct dr_sql_age *x, struct wr
                        x->age->type == DR_TIME_UNKNOWN ? "a time"
                                                        : dr_time_type_words(x->age->type));
     }
-    if (w->dialect->clock == nullptr) {
-        x->usual_s = dr_age_offset_here_s(dr_wall_now());
-    } else {
+    if (w->dialect->clock != nullptr) {
         DR_TRY(dr_sqldb_query(db, w->dialect->clock, nullptr, 0, take_clock, x, err));
     }
     DR_TRY(probe(db, w, x, err));
@@ -364,7 +357,7 @@ static void add_before(struct writing *w, struct dr_age_span span)
     if (cutoff_s == 0) {
         dr_str_add(&w->sql, "1 = 0");
     } else if (w->x->digits > 0) {
-        add_digits(w, "<", dr_age_local_s(w->x->age, cutoff_s, w->x->usual_s), w->x->digits);
+        add_digits(w, "<", dr_age_local_s(w->x->age, cutoff_s, WESTMOST_OFFSET_S), w->x->digits);
     } else if (w->x->type >= DR_TIME_JULIAN) {
         add_number(w, "<", cutoff_s);
     } else {
@@ -497,7 +490,7 @@ static const char *describe(const struct writing *w)
     if (x->type >= DR_TIME_JULIAN || w->column->logical == DR_LOGICAL_TIMESTAMPTZ) {
         return x->seen == 0 ? "no row has a time" : words;
     }
-    return dr_age_zone_words(x->age, words, x->usual_s, x->arena);
+    return dr_age_zone_words(x->age, words, WESTMOST_OFFSET_S, x->arena);
 }
 
 static enum dr_code choose_type(const struct writing *w, struct dr_sql_age *x, struct dr_err *err)
@@ -560,7 +553,7 @@ enum dr_code dr_sql_warn_of_spellings(struct dr_sqldb *db, const struct dr_sql_t
     DR_TRY(sql.rc);
     if (sql.count == 1) {
         dr_warn(
-            warnings, DR_WARN_SELECTS_MORE,
+            warnings, DR_WARN_READ_AS,
             "the collation of %s.%s ignores case, so a tenant's value also selects other spellings",
             t->name, c->name);
     }
@@ -608,7 +601,8 @@ static enum dr_code take_oldest(void *arg, const struct dr_value *v, uint32_t co
     char text[2 * DR_AGE_TEXT_BYTES] = "";
     dr_wall_ms at = 0;
     if (x->digits > 0) {
-        at = dr_age_read_digits(x->age, dr_or_empty(dr_sql_text(x->arena, &v[1])), x->usual_s);
+        at = dr_age_read_digits(x->age, dr_or_empty(dr_sql_text(x->arena, &v[1])),
+                                WESTMOST_OFFSET_S);
     } else if (x->type == DR_TIME_JULIAN) {
         at = (dr_wall_ms)((number_of(&v[1]) - julian_day_of_1970) * DR_DAY_MS + 0.5);
     } else if (x->type >= DR_TIME_SECONDS) {
@@ -617,7 +611,7 @@ static enum dr_code take_oldest(void *arg, const struct dr_value *v, uint32_t co
         at = (dr_wall_ms)number_of(&v[1]) * DR_SECOND_MS;
     } else if (v[1].type == DR_V_TEXT && v[1].len < sizeof text) {
         memcpy(text, v[1].data, v[1].len);
-        at = dr_age_read_text(x->age, text, x->usual_s);
+        at = dr_age_read_text(x->age, text, WESTMOST_OFFSET_S);
     }
     dr_age_note_oldest(x->age, at,
                        group < x->age->group_count ? x->age->group[group].span : x->age->span);

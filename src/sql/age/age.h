@@ -24,8 +24,7 @@ struct dr_sql_age {
     bool has_placeholder; /* a positive number that is too small */
     unsigned digits;      /* 8 or 14 if it holds times such as 20260131 or 20260131100000; else 0 */
     bool are_digits_text;
-    dr_wall_ms now;  /* the earliest of the servers' clocks */
-    int32_t usual_s; /* the least offset of the servers' zones */
+    dr_wall_ms now; /* the earliest of the servers' clocks */
 
     /* Set by dr_sql_age_settle. */
     enum dr_time_type type;

@@ -123,7 +123,8 @@ class Editor:
             end = dice.choice((" OR {}", " /*! OR {} */")).format(dice.choice(CONDITIONS))
         if move == "age" or dice.random() < 0.15:
             self.days = dice.choice((10, 25, 30, 35, 60))
-        return {"where": "\nAND ".join(self.parts) + end, "older_than": {"column": "at", "age": f"{self.days}d"}}
+        age = {"column": "at", "age": f"{self.days}d", "timezone": "UTC"}
+        return {"where": "\nAND ".join(self.parts) + end, "older_than": age}
 
 
 def chosen_by(site, job):
@@ -312,7 +313,7 @@ def safeguards_that_an_old_version_did_not_record_need_no_approval(site):
 # --- sizes
 
 
-BY_AGE = {"older_than": {"column": "at", "age": "30d"}, "approve_above": 20}
+BY_AGE = {"older_than": {"column": "at", "age": "30d", "timezone": "UTC"}, "approve_above": 20}
 
 
 def add_days(site, first, last, each):

@@ -32,7 +32,7 @@ EXAMPLE = """policies:
   old-sessions:
     store: shop
     table: sessions
-    older_than: {column: expires, age: 30d}
+    older_than: {column: expires, age: 30d, timezone: UTC}
     schedule: "15 3 * * *"
     timezone: Europe/Berlin
     run_time: 2h
@@ -178,7 +178,7 @@ def the_example_runs_as_written(site):
     assert site.due("2031-01-02T02:15:30") == [("old-sessions", "done")]
     run, = site.runs()
     assert (run["items"], run["due_at"], run["cutoff"][:15]) == (72, "2031-01-02T02:15:00.000Z", "2030-12-03T02:1"), run
-    assert run["text"]["older_than"] == {"column": "expires", "age": "30d"}
+    assert run["text"]["older_than"] == {"column": "expires", "age": "30d", "timezone": "UTC"}
     assert site.number("SELECT count(*) FROM sessions") == 28
     site.policy("run", "nobody", code=NOT_FOUND)
 
@@ -507,7 +507,8 @@ def a_backlog_that_grows_twice_is_an_alert(site):
 @case("sqlite")
 def a_run_that_is_slower_than_its_items_arrive_falls_behind(site):
     site.fill("log", "id INTEGER PRIMARY KEY, at TEXT", "n, datetime('2031-01-01', '-' || n || ' minutes')", 3000)
-    site.write(p={"table": "log", "where": None, "older_than": {"column": "at", "age": "1d"}, "tuning": {"rate": 4}})
+    site.write(p={"table": "log", "where": None, "older_than": {"column": "at", "age": "1d", "timezone": "UTC"},
+                  "tuning": {"rate": 4}})
     with running(DROVER, "--data", site.data, "policy", "run", "p"):
         until(lambda: (site.listed()["last_run"] or {}).get("items"))
         assert site.listed()["falling_behind"] is None
@@ -519,7 +520,7 @@ def a_run_that_is_slower_than_its_items_arrive_falls_behind(site):
 def silence_is_an_alert(site):
     site.sql("CREATE TABLE other(id INTEGER PRIMARY KEY, at TEXT);"
              "INSERT INTO other VALUES (1, '2030-12-02'), (2, NULL);")
-    policy = {"table": "other", "where": None, "older_than": {"column": "at", "age": "90d"}}
+    policy = {"table": "other", "where": None, "older_than": {"column": "at", "age": "90d", "timezone": "UTC"}}
     site.write(p=policy, quiet={"alert_after": 0, "where": "id < 0"})
     site.due("2031-01-02T03:16")
     site.at("2031-01-04T04:00")

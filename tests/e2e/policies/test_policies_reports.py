@@ -16,7 +16,7 @@ from harness import (BLOCKED, DROVER, EARLY, INPUT, KILLED, POOLS, REFUSED, SERV
                      running, until)
 
 cases.clear()  # those of test_policies.py
-BY_AGE = {"where": None, "older_than": {"column": "at", "age": "30d"}}
+BY_AGE = {"where": None, "older_than": {"column": "at", "age": "30d", "timezone": "UTC"}}
 BACKLOG = {"table": "other", "where": "id < 9000", "tuning": {"rate": 4}}  # takes over half an hour
 
 
@@ -152,7 +152,8 @@ def a_longer_age_and_the_newest_rows_are_not_overdue(site):
              "INSERT INTO other VALUES (1, '2020-12-30'), (2, '2021-06-01'), (3, '2031-01-01');")
     site.write(p={**BY_AGE, "table": "other", "keep_newest": {"count": 2, "by": "at"}},
                q={**BY_AGE, "table": "other",
-                  "older_than": {"column": "at", "age": "1d", "tenant": "id", "ages": {"1": "10y", "2": "10y"}}})
+                  "older_than": {"column": "at", "age": "1d", "tenant": "id", "ages": {"1": "10y", "2": "10y"},
+                                 "timezone": "UTC"}})
     assert [p["overdue_seconds"] // 86400 for p in site.policy("list", "--measure")["policies"]] == [0, 2]
 
 

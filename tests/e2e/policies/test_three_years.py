@@ -118,8 +118,8 @@ class Installation:
         store = f"sqlite:{self.application.path}"
         config = {"stores": {"app": store}, "alerts": {"webhook": f"http://127.0.0.1:{self.receiver.server_port}"}}
         ages = {"maintenance": {"ages": {"queue": f"{RECORD_DAYS}d", "state": f"{RECORD_DAYS}d"}}}
-        defaults = {"store": "app", "older_than": {"column": "at", "age": f"{AGE_DAYS}d"}, "allow_scan": True,
-                    "archive_days": ARCHIVE_DAYS}
+        defaults = {"store": "app", "older_than": {"column": "at", "age": f"{AGE_DAYS}d", "timezone": "UTC"},
+                    "allow_scan": True, "archive_days": ARCHIVE_DAYS}
         policies = {name: {"table": policy.table, "schedule": f"15 3 * * {','.join(map(str, policy.week_days))}",
                            **policy.keys} for name, policy in POLICIES.items()}
         places = {"sessions": {"store": "app", "find": {"detail": "email"}}}

@@ -22,7 +22,8 @@ stores:
 """
 POLICIES = """\
 policies:
-  {name}: {{store: app, table: log, older_than: {{column: created, age: {age}d}}, schedule: "0 0 1 {month} *"{more}}}
+  {name}: {{store: app, table: log, older_than: {{column: created, age: {age}d, timezone: UTC}},
+           schedule: "0 0 1 {month} *"{more}}}
 """
 MAP = """\
 version: 3

@@ -29,12 +29,14 @@ class Selection:
 
     def words(self):
         if self.age_days:
-            return "--table", self.table, "--older-than", f"{self.age_days}d", "--column", "created"
+            return ("--table", self.table, "--older-than", f"{self.age_days}d", "--column", "created",
+                    "--column-timezone", "UTC")
         return "--table", self.table, "--where", self.where
 
     def keys(self):
         if self.age_days:
-            return {"table": self.table, "older_than": {"column": "created", "age": f"{self.age_days}d"}}
+            age = {"column": "created", "age": f"{self.age_days}d", "timezone": "UTC"}
+            return {"table": self.table, "older_than": age}
         return {"table": self.table, "where": self.where}
 
     def selects(self, key, row, now):

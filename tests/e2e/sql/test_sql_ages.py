@@ -78,6 +78,7 @@ def seconds_between(text, moment):
 
 
 def check(site, column_type, old, kept, oldest=None, **more):
+    more = {key: value for key, value in ({"timezone": "UTC"} | more).items() if value}
     create(site, f"at {column_type}", [(value,) for value in (*old, *kept)])
     if oldest:
         summary = plan(site, older_than=older(**more))
@@ -162,13 +163,21 @@ def an_unclear_unit_is_refused(site):
         assert answer["nothing_due"] and answer["cutoff"] and answer["oldest_overdue"] is None, answer
 
 
+@case(*USUAL, long=ALL)
+def without_a_zone_no_row_goes_early(site):
+    zone = "Etc/GMT+12"
+    check(site, "timestamp" if site.dialect == "postgres" else "datetime", [clock(ago(30, 1), zone)],
+          [clock(ago(30, -1), zone), clock(ago(30, 1))], ago(30, 1), timezone=None)
+    assert "UTC-12" in run(site, "--dry-run", older_than=older())
+
+
 @case(*SERVERS[::2], long=SERVERS)
 def a_server_in_the_west_never_loses_young_rows(site):
     is_postgres = site.dialect == "postgres"
     setting = "ALTER DATABASE drover SET timezone = '{}';" if is_postgres else "SET GLOBAL time_zone = '{}';"
     site.admin(setting.format("Pacific/Honolulu" if is_postgres else "-10:00"))
-    check(site, "timestamp" if is_postgres else "datetime", [clock(ago(30, 1), "Pacific/Honolulu")],
-          [clock(ago(30, -1), "Pacific/Honolulu"), clock(ago(30, -1))], ago(30, 1))
+    check(site, "timestamp" if is_postgres else "datetime", [clock(ago(30, 3), "Pacific/Honolulu")],
+          [clock(ago(30, -1), "Pacific/Honolulu"), clock(ago(30, -1))], ago(30, 1), timezone=None)
     suffix = "+00" if is_postgres else ""
     check(site, "timestamptz" if is_postgres else "timestamp NULL", [clock(ago(30, 1)) + suffix],
           [clock(ago(30, -1)) + suffix], ago(30, 1))
