@@ -139,6 +139,9 @@ static enum dr_code add_steps(struct dr_plan *p, struct dr_err *err)
         dr_plan_add_reclaim(p);
     }
     sum_up(p);
+    if (has_erase_step(p)) {
+        plan_tell_overrun(p);
+    }
     dr_plan_finish_scope(p);
     DR_TRY(p->part_count > 0 || has_erase_step(p) ? dr_plan_guard_items(p, err) : DR_OK);
     if (p->request->run_time_s > 0 && p->step_count > 0 && (p->is_atomic || !has_erase_step(p))) {

@@ -23,6 +23,11 @@ size_t plan_count_words(const char *text);
 void dr_plan_tell_age(struct dr_plan *p);
 bool dr_plan_add_age(const struct dr_plan *p, json_t *summary);
 
+/* overrun.c */
+/* The limit for the summary; 0 unless rows were counted. */
+uint64_t plan_overrun_limit(const struct dr_plan *p);
+void plan_tell_overrun(struct dr_plan *p);
+
 /* print.c */
 void plan_print_line(struct dr_str *out, const char *head, const char *text);
 /* "1,234"; ">= 1,234" where a count failed, "up to 1,234" where nothing can be counted beforehand,

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The JSON form of a plan. A helper that returns NULL has met text that is not UTF-8. */
+#include "engine/plan/overrun.h"
 #include "engine/plan/plan_private.h"
 
 #include <inttypes.h>
@@ -159,6 +160,9 @@ static json_t *summary_json(const struct dr_plan *p)
     DR_AUTO(str) struct dr_str untested = {};
     if (dr_plan_explain_untested(p, &untested)) {
         dr_json_put(&o, "undo_untested", json_string(untested.data));
+    }
+    if (plan_overrun_limit(p) > 0) {
+        dr_json_put(&o, DR_OVERRUN_KEY, json_integer(clamp(plan_overrun_limit(p))));
     }
     plan_put_scope(p, &o);
     dr_json_put(&o, "parts", parts_json(p));

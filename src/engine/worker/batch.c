@@ -76,8 +76,8 @@ static enum dr_code run_and_count(struct worker *w, const struct dr_lease *l,
     return rc;
 }
 
-/* Items are left, but max_items allows none. Pauses the operation, unless other steps may still
- * give their reservations back. Always DR_STOPPED. */
+/* Items are left, but max_items or the plan allows none. Pauses the operation, unless other steps
+ * may still give their reservations back. Always DR_STOPPED. */
 static enum dr_code stop_at_max_items(struct worker *w, const struct dr_lease *l,
                                       struct dr_err *err)
 {

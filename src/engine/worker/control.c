@@ -9,11 +9,11 @@
 #include "base/password.h"
 #include "base/str.h"
 #include "engine/encryption/encryption.h"
+#include "engine/plan/overrun.h"
 #include "engine/queue/children.h"
 #include "engine/queue/neighbours.h"
 #include "engine/worker/worker_private.h"
 
-constexpr int DRIFT_SLACK = 1000;
 constexpr int64_t LANE_FORGET_MS = 300000;
 constexpr int LOOK_BACK_OPS = 32;
 constexpr int64_t YIELD_SHOWN_MS = 5000;
@@ -91,10 +91,30 @@ static enum dr_code parse_guards(const char *text, struct op_control *o, struct 
     return DR_OK;
 }
 
+static enum dr_code read_planned_limit(struct dr_control *c, struct op_control *o,
+                                       struct dr_err *err)
+{
+    DR_AUTO(free) char *text = nullptr;
+    bool is_whole = false;
+    DR_TRY(dr_queue_texts(c->queue, o->op_id, nullptr, &text, nullptr, err));
+    DR_TRY(dr_encryption_complete(c->queue, o->op_id, &text, &is_whole, err));
+    DR_AUTO(json)
+    json_t *summary = json_loads(text != nullptr ? text : "{}", JSON_ALLOW_NUL, nullptr);
+    o->planned_limit = dr_json_get_count(summary, DR_OVERRUN_KEY);
+    return DR_OK;
+}
+
+/* A planned limit is raised only once it has been reached, so a crash or a pause grants nothing. */
 static uint64_t drift_limit_of(const struct op_control *o)
 {
-    uint64_t base = o->estimated > o->done ? o->estimated : o->done;
-    return base + DRIFT_SLACK + (uint64_t)((double)base * o->drift);
+    if (o->planned_limit == 0) {
+        return dr_overrun_of_estimate(o->estimated > o->done ? o->estimated : o->done, o->drift);
+    }
+    uint64_t limit = o->planned_limit + o->undone;
+    while (limit <= o->done) {
+        limit = dr_overrun_raise(limit, o->drift);
+    }
+    return limit;
 }
 
 /* Read texts only when they are new: tuning by its version, guards once. */
@@ -109,6 +129,7 @@ static enum dr_code load_texts(struct dr_control *c, struct op_control *o, struc
     DR_TRY(dr_encryption_complete(c->queue, o->op_id, &request, &is_whole, err));
     if (!o->is_loaded) {
         DR_TRY(parse_guards(is_whole ? request : nullptr, o, err));
+        DR_TRY(read_planned_limit(c, o, err));
     }
     if (tuning != nullptr && tuning[0] != '\0') {
         o->max_items = o->stored_tuning.max_items; /* an explicit 0 removes the limit */
@@ -154,6 +175,7 @@ static void store_op(struct dr_control *c, const struct op_control *fresh, const
     o->tuning_version = op->tuning_version;
     o->max_items = fresh->max_items;
     o->earlier = fresh->earlier;
+    o->undone = fresh->undone;
     o->is_loaded = true;
     o->has_ended = dr_op_status_is_final(op->status);
     store_claim(&o->claim, op);
@@ -215,6 +237,7 @@ static enum dr_code load(struct dr_control *c, int64_t op_id, bool may_add, stru
     DR_TRY(keep_halted(c, &fresh, op, err));
     DR_TRY(keep_run_time(c, &fresh, op, err));
     fresh.estimated = op->items_estimated;
+    fresh.undone = op->items_undone;
     (void)pthread_mutex_lock(&c->mutex);
     store_op(c, &fresh, op, may_add);
     (void)pthread_mutex_unlock(&c->mutex);
@@ -523,7 +546,8 @@ static void find_guard(struct op_control *o, bool is_more)
                        "--max-items, then resume",
                        dr_human_count(o->earlier + o->done, done, sizeof done),
                        dr_human_count(o->max_items, limit, sizeof limit));
-    } else if (o->done > o->drift_limit) {
+    } else if (o->done > o->drift_limit ||
+               (is_more && o->planned_limit > 0 && o->done == o->drift_limit)) {
         o->guard_cause = DR_CAUSE_DRIFT;
         (void)snprintf(
             o->guard_reason, sizeof o->guard_reason,
@@ -581,6 +605,9 @@ uint64_t dr_control_reserve(struct dr_control *c, int64_t op_id, uint64_t want, 
         uint64_t used = o->earlier + o->done + o->reserved + o->unseen;
         uint64_t left = o->max_items == 0 ? want : used < o->max_items ? o->max_items - used : 0;
         granted = want < left ? want : left;
+        if (o->planned_limit > 0 && granted > o->drift_limit - o->done) {
+            granted = o->drift_limit - o->done;
+        }
         o->reserved += granted;
     }
     (void)pthread_mutex_unlock(&c->mutex);

@@ -131,11 +131,13 @@ struct op_control {
     double drift;
     uint64_t run_time_ms; /* 0: no limit */
     uint64_t estimated;
-    uint64_t drift_limit; /* items_done beyond it pause the operation */
-    uint64_t done;        /* items erased as this process counts them */
-    uint64_t reserved;    /* by batches in flight */
-    uint64_t unseen;      /* granted to erases whose reply was lost, until that is resolved */
-    int64_t next_at_us;   /* rate limit: no batch before this moment (dr_mono_us) */
+    uint64_t planned_limit; /* that of a plan which has counted rows, or 0 */
+    uint64_t drift_limit;   /* items_done beyond it pause the operation */
+    uint64_t done;          /* items erased as this process counts them */
+    uint64_t undone;        /* put back by a rollback, so that a later run may take them again */
+    uint64_t reserved;      /* by batches in flight */
+    uint64_t unseen;        /* granted to erases whose reply was lost, until that is resolved */
+    int64_t next_at_us;     /* rate limit: no batch before this moment (dr_mono_us) */
     bool is_loaded;
     bool has_ended;
     bool has_worked;                       /* a batch has succeeded in this process */
