@@ -45,6 +45,9 @@ LC_ALL=C awk '
     /json_(string_value|integer_value|is_true)\(json_object_get\(/ && FILENAME !~ /\/base\// {
         complain(FNR, "use dr_json_get_text, _integer or _flag")
     }
+    /(dr_sql_has_name|strcasestr|strstr|has_word)\([^;&]*, "(select|SELECT|not exists)( table)?"\)/ {
+        complain(FNR, "ask sql/parse/facts.h whether there is a subquery")
+    }
     /strncmp\([^,]*, "sqlite:"/ { complain(FNR, "use dr_url_is_file") }
     /^ *enum [{] [A-Z_0-9]*_(BYTES|MS|S|MAX|MIN) = / { complain(FNR, "use constexpr for sizes and times") }
     {

@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "sql/parse/parse.h"
+#include "sql/parse/facts.h"
 
 static const char *const labels[] = {[DR_NODE_UNKNOWN] = "?",
                                      [DR_NODE_UPDATE] = "update",
@@ -260,6 +260,45 @@ static void test_the_time_is_linear(void **state)
     }
 }
 
+static void test_subqueries_are_found_in_the_tree(void **state)
+{
+    static const struct {
+        enum dr_dialect dialect;
+        const char *text;
+        unsigned subqueries, negated;
+        bool reads_keep;
+    } rows[] = {
+        {DR_SQL_POSTGRES, "selected_at < 5 AND \"select\" = 'select' AND t.table = keep", 0, 0},
+        {DR_SQL_POSTGRES, "position('a' IN keep) = 1 AND id IN (VALUES (1))", 0, 0},
+        {DR_SQL_MARIADB, "`select` = 1 /* (SELECT 1 FROM keep) */", 0, 0},
+        {DR_SQL_POSTGRES, "id NOT IN (TABLE keep)", 1, 1, true},
+        {DR_SQL_SQLITE, "id NOT IN main.keep", 1, 1, true},
+        {DR_SQL_POSTGRES, "\"it's\" NOT IN (SELECT up FROM app.\"keep\")", 1, 1, true},
+        {DR_SQL_POSTGRES, "EXISTS (SELECT 'keep' FROM keeps keep WHERE id = keep.id)", 1, 0},
+        {DR_SQL_POSTGRES, "a IS NOT NULL AND id IN (SELECT id FROM keep)", 1, 0, true},
+        {DR_SQL_POSTGRES, "NOT (a = 1 OR EXISTS (SELECT FROM keep))", 1, 1, true},
+        {DR_SQL_POSTGRES, "id <> ALL (SELECT id FROM keep)", 1, 1, true},
+        {DR_SQL_MARIADB, "(SELECT count(*) FROM keep WHERE up = t.id) = 0", 1, 1, true},
+        {DR_SQL_SQLITE, "id IN (SELECT id FROM t EXCEPT SELECT id FROM keep)", 2, 1, true},
+        {DR_SQL_SQLITE, "id IN (WITH keep AS (SELECT 1) SELECT * FROM keep)", 2, 0},
+        {DR_SQL_POSTGRES, "a = (SELECT 1 FROM keep), b = 2", 1, 0, true},
+        {DR_SQL_POSTGRES, "id IN ((SELECT id FROM keep)", 1, 1, true},
+    };
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(4096);
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        const struct dr_syntax_facts f = dr_syntax_facts_of(rows[i].dialect, rows[i].text, a);
+        if (f.subqueries != rows[i].subqueries || f.negated_subqueries != rows[i].negated ||
+            dr_sql_has_subquery(rows[i].dialect, rows[i].text) != (f.subqueries > 0) ||
+            dr_sql_reads_table(rows[i].dialect, rows[i].text, "keep") != rows[i].reads_keep) {
+            fail_msg("%s", rows[i].text);
+        }
+    }
+    const struct dr_syntax_facts f = dr_syntax_facts_of(DR_SQL_POSTGRES, "lower(name) = 'id'", a);
+    assert_true(f.is_understood && dr_syntax_facts_name(&f, &f.calls, "lower"));
+    assert_true(f.columns.count == 1 && dr_syntax_facts_name(&f, &f.columns, "name"));
+    assert_false(dr_syntax_facts_of(DR_SQL_POSTGRES, "id IN (TABLE keep)", a).is_understood);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -271,6 +310,7 @@ int main(void)
         cmocka_unit_test(test_a_qualifier_names_the_nearest_visible_table),
         cmocka_unit_test(test_only_postgres_tells_capitals_in_quotes),
         cmocka_unit_test(test_a_table_names_the_nearest_visible_cte),
+        cmocka_unit_test(test_subqueries_are_found_in_the_tree),
         cmocka_unit_test(test_nesting_is_limited),
         cmocka_unit_test(test_the_time_is_linear),
     };

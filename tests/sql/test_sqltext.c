@@ -107,16 +107,6 @@ static void operators_of_postgres_pass_only_there(void **state)
     dr_str_fini(&sql);
 }
 
-static void a_subquery_on_the_table_itself_is_noticed(void **state)
-{
-    (void)state;
-    assert_true(dr_sql_reads_table("id NOT IN (SELECT up FROM app.\"tree\")", "tree"));
-    assert_false(
-        dr_sql_reads_table("EXISTS (SELECT 'tree' FROM trees WHERE id = tree.id)", "tree"));
-    assert_false(dr_sql_reads_table("tree = 1", "tree"));
-    assert_true(dr_sql_reads_table("\"it's\" NOT IN (SELECT up FROM tree)", "tree"));
-}
-
 static void length_has_a_limit(void **state)
 {
     (void)state;
@@ -275,7 +265,6 @@ int main(void)
         cmocka_unit_test(whatever_could_leave_the_parentheses_is_refused),
         cmocka_unit_test(quotes_that_only_some_know_are_refused),
         cmocka_unit_test(operators_of_postgres_pass_only_there),
-        cmocka_unit_test(a_subquery_on_the_table_itself_is_noticed),
         cmocka_unit_test(length_has_a_limit),
         cmocka_unit_test(the_clients_forms_are_translated),
         cmocka_unit_test(random_translations_stay_inside),

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "adapters/postgres_mysql/sql_private.h"
+#include "sql/parse/facts.h"
 
 static enum dr_code examine(void *impl, struct dr_legal_hold *hold, struct dr_legal_count *out,
                             struct dr_err *err)
@@ -68,7 +69,7 @@ enum dr_code sql_store_count_held(struct sql_store *s, const struct sql_store_wa
 
 bool sql_store_has_subquery(const struct sql_store_walk *w)
 {
-    const char *held = w->table->legal.held;
-    return (w->spec.where != nullptr && strcasestr(w->spec.where, "select") != nullptr) ||
-           (held != nullptr && strcasestr(held, "select") != nullptr);
+    const enum dr_dialect dialect = w->table->described->dialect;
+    return dr_sql_has_subquery(dialect, w->spec.where) ||
+           dr_sql_has_subquery(dialect, w->table->legal.held);
 }

@@ -6,6 +6,7 @@
 
 #include "adapters/postgres_mysql/sql_private.h"
 #include "data/warning.h"
+#include "sql/parse/facts.h"
 #include "sql/text/sqltext.h"
 #include "sql/walk/lookup.h"
 
@@ -20,7 +21,7 @@ static bool can_check(const struct sql_store_walk *w, const struct sql_store_chi
         return w->filter != nullptr || w->table->legal.holds != nullptr;
     }
     return !child->is_self || w->spec.is_fixed ||
-           !dr_sql_reads_table(w->spec.where, w->table->name);
+           !dr_sql_reads_table(w->table->described->dialect, w->spec.where, w->table->name);
 }
 
 void sql_store_plan_references(struct sql_store_walk *w)

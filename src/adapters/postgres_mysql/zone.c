@@ -101,8 +101,7 @@ enum dr_code sql_store_fix_moment(struct sql_store *s, struct sql_store_walk *w,
         moment_out->styled_zone = dr_arena_strdup(a, w->spec.zone);
     }
     DR_TRY(dr_stored_moment_add_ages(moment_out, survey->options.age_where, s->is_pg, a, err));
-    DR_TRY(dr_sql_sight_note(s->db, w->table->described, m.translated, m.warnings, a,
-                             &moment_out->sight, err));
+    DR_TRY(dr_sql_sight_note(s->db, w->table->described, a, &moment_out->sight, err));
     if (dr_warnings_first(m.warnings) != nullptr) {
         moment_out->warnings = dr_warnings_to_json(m.warnings);
         if (moment_out->warnings == nullptr) {

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "adapters/sqlite/sqlite_private.h"
+#include "sql/parse/facts.h"
 #include "sql/text/sqltext.h"
 
 static void append(const char **list, const char *separator, const char *text, struct dr_arena *a)
@@ -69,8 +70,8 @@ void sqlite_plan_references(struct sqlite_walk *w, bool has_filter, struct dr_ar
         add_no_child(&test, w->table, k);
         append(&r->none, " AND ", test.data, a);
         if (k->is_self) {
-            r->is_tree =
-                w->where == nullptr || w->is_fixed || !dr_sql_reads_table(w->where, t->name);
+            r->is_tree = w->where == nullptr || w->is_fixed ||
+                         !dr_sql_reads_table(DR_SQL_SQLITE, w->where, t->name);
         } else {
             bool is_listed = i > 0 && strcmp(k[-1].child_table, k->child_table) == 0;
             append(&r->none_elsewhere, " AND ", test.data, a);

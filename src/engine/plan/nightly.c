@@ -5,7 +5,7 @@
 #include "base/fault.h"
 #include "base/words.h"
 #include "engine/plan/by_time.h"
-#include "sql/text/sqltext.h"
+#include "sql/parse/facts.h"
 #include "sql/text/stored_moment.h"
 
 const char *dr_plan_evaluated_where(const json_t *job)
@@ -14,31 +14,11 @@ const char *dr_plan_evaluated_where(const json_t *job)
     return moment.fixed_where != nullptr ? moment.fixed_where : dr_or_empty(moment.where);
 }
 
-static bool has_word(const char *where, const char *words)
-{
-    struct dr_sql_token t = {where, 0};
-    do {
-        t = dr_sql_token_after(t);
-    } while (t.len > 0 && !dr_sql_token_is(t, words));
-    return t.len > 0;
-}
-
-/* SQLite has `x IN table`. */
-static bool names_table_after_in(const char *where)
-{
-    struct dr_sql_token t = {where, 0};
-    do {
-        t = dr_sql_token_after(t);
-    } while (t.len > 0 && (!dr_sql_token_is(t, "in") || dr_sql_token_after(t).at[0] == '('));
-    return t.len > 0;
-}
-
 /* The plan fixes the keys in slices if a function may hide such a query. */
 bool dr_plan_reads_other_rows(const struct dr_request *r)
 {
     const char *where = dr_plan_evaluated_where(r->json);
-    return has_word(where, "select table") || names_table_after_in(where) ||
-           json_object_get(r->json, "slices") != nullptr;
+    return dr_sql_may_have_subquery(where) || json_object_get(r->json, "slices") != nullptr;
 }
 
 bool dr_plan_is_nightly(const struct dr_plan *p)

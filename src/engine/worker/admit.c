@@ -12,6 +12,7 @@
 #include "engine/operation/stored.h"
 #include "engine/plan/nightly.h"
 #include "engine/queue/neighbours.h"
+#include "sql/parse/facts.h"
 #include "sql/text/sqltext.h"
 #include "store/identity.h"
 #include "store/sharded.h"
@@ -107,8 +108,8 @@ static bool overlaps(const json_t *a, const json_t *b)
         return strcasecmp(without_schema(a_name), without_schema(b_name)) == 0; /* or its front */
     }
     return (strcasecmp(a_name, b_name) == 0 ||
-            dr_sql_reads_table(dr_json_get_string(a, "where"), without_schema(b_name)) ||
-            dr_sql_reads_table(dr_json_get_string(b, "where"), without_schema(a_name))) &&
+            dr_sql_may_read_table(dr_json_get_string(a, "where"), without_schema(b_name)) ||
+            dr_sql_may_read_table(dr_json_get_string(b, "where"), without_schema(a_name))) &&
            (strcmp(a_url, b_url) == 0 || dr_url_is_same_location(a_url, b_url) ||
             dr_identity_shares_word(dr_json_get_string(a, "database"),
                                     dr_json_get_string(b, "database")));

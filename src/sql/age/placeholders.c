@@ -11,6 +11,7 @@
 
 #include "base/words.h"
 #include "data/age.h"
+#include "data/decision.h"
 #include "sql/db/script.h"
 #include "sql/select/select.h"
 #include "sql/table/table.h"
@@ -276,22 +277,26 @@ enum dr_code dr_sql_placeholders_count(struct dr_sqldb *db, const char *schema, 
     return x.rc;
 }
 
-void dr_sql_placeholders_warn(const struct dr_sql_placeholders *p, struct dr_warnings *warnings)
+void dr_sql_placeholders_report(const struct dr_sql_placeholders *p, const char *table,
+                                struct dr_warnings *warnings)
 {
     char number[NUMBER_BYTES];
-    for (size_t i = 0; i < DR_SQL_PLACEHOLDER_COLUMNS_MAX; i++) {
+    for (size_t i = 0; i < DR_SQL_PLACEHOLDER_COLUMNS_MAX && p->found[i].column != nullptr; i++) {
         const struct dr_sql_placeholder_count *entry = &p->found[i];
+        const char *column = dr_arena_printf(p->arena, "%s.%s", table, entry->column);
         if (entry->rows > 0) {
-            dr_warn(warnings, DR_WARN_PLACEHOLDER_TIMES,
-                    "%s is a zero date, 0 or empty in %s%s of the selected rows, which only look "
-                    "old; give it a lower limit to leave them out",
-                    entry->column, entry->is_incomplete ? "at least " : "",
-                    dr_human_count(entry->rows, number, sizeof number));
+            dr_require_decision(
+                warnings, DR_LOSS_PLACEHOLDER_TIMES, "undated-rows", column,
+                "%s is a zero date, 0 or empty in %s%s of the selected rows, which only look "
+                "old; give it a lower limit to leave them out",
+                entry->column, entry->is_incomplete ? "at least " : "",
+                dr_human_count(entry->rows, number, sizeof number));
         } else if (entry->is_incomplete) {
-            dr_warn(warnings, DR_WARN_NOT_CHECKED,
-                    "rows in which %s is a zero date, 0 or empty look old, and could not be "
-                    "counted; give it a lower limit to leave them out",
-                    entry->column);
+            dr_require_decision(
+                warnings, DR_LOSS_PLACEHOLDER_TIMES, "undated-rows", column,
+                "rows in which %s is a zero date, 0 or empty look old, and could not be "
+                "counted; select by ‹older_than›, which leaves them out",
+                entry->column);
         }
     }
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Values that stand for "no time", such as zero dates, 0 and an empty text. An expression keeps its
- * meaning in SQL, by which they are very old, so its plan warns of them. */
+ * meaning in SQL, by which they are very old, so taking them needs a decision. */
 #pragma once
 
 #include "data/warning.h"
@@ -28,4 +28,6 @@ bool dr_sql_may_compare_times(const char *written);
 DR_MUST enum dr_code dr_sql_placeholders_count(struct dr_sqldb *db, const char *schema,
                                                const char *table, struct dr_sql_placeholders *p,
                                                struct dr_err *err);
-void dr_sql_placeholders_warn(const struct dr_sql_placeholders *p, struct dr_warnings *warnings);
+/* Requires a decision for each column with such rows, or in which they could not be counted. */
+void dr_sql_placeholders_report(const struct dr_sql_placeholders *p, const char *table,
+                                struct dr_warnings *warnings);

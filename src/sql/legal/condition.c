@@ -7,6 +7,7 @@
 #include "sql/db/script.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/legal/legal_private.h"
+#include "sql/parse/facts.h"
 
 /* ---- how a hold relates to a table ---- */
 
@@ -152,7 +153,7 @@ static void add_held(const struct dr_legal_hold *hold, const char *table, struct
     text = hold->is_erasing ? hold_tighten(hold, text, &strict) : text;
     const char *own = hold->table;
     const bool is_renamed =
-        own != nullptr && strcmp(own, table) != 0 && !dr_sql_reads_table(text, own);
+        own != nullptr && strcmp(own, table) != 0 && !dr_sql_may_read_table(text, own);
     DR_AUTO(str) struct dr_str renamed = {};
     for (struct dr_sql_token last = {text, 0}, t; (t = dr_sql_token_after(last)).len > 0;
          last = t) {
@@ -175,7 +176,8 @@ static void add_reader(struct reading *g, const struct dr_legal_hold *hold)
 {
     const struct dr_sql_table *t = g->table;
     bool is_parent = false;
-    if (hold->where == nullptr || !dr_sql_reads_table(hold_own_condition(hold), t->name)) {
+    if (hold->where == nullptr ||
+        !dr_sql_reads_table(t->dialect, hold_own_condition(hold), t->name)) {
         return;
     }
     for (const struct dr_sql_foreign_key *k = t->child; k < t->child + t->child_count; k++) {

@@ -6,6 +6,7 @@
 
 #include "sql/db/script.h"
 #include "sql/legal/legal_private.h"
+#include "sql/parse/facts.h"
 #include "store/sharded.h"
 
 constexpr int PINNED_ROWS_MAX = 100000;
@@ -116,7 +117,7 @@ static enum dr_code record_condition(const struct examining *x, const struct dr_
 enum dr_code dr_sql_legal_settle(struct dr_sqldb *db, const char *schema, const char *table,
                                  struct dr_legal_hold *hold, struct dr_err *err)
 {
-    if (hold->where != nullptr && dr_sql_has_name(hold->where, "select")) {
+    if (dr_sql_has_subquery(dr_sqldb_info(db)->dialect, hold->where)) {
         return dr_sql_check_where("where", hold->where,
                                   dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES, err);
     }

@@ -7,6 +7,7 @@
 #include <text/sql/legal/postgres_lookups.sql.h>
 
 #include "sql/legal/legal_private.h"
+#include "sql/parse/facts.h"
 
 constexpr int ROUNDS_MAX = 20;
 
@@ -18,18 +19,6 @@ struct search {
     struct dr_str texts; /* all definitions, without quotes */
     bool is_opaque;      /* one of them is not known */
 };
-
-static bool has_query(const char *text)
-{
-    for (struct dr_sql_token t = {text, 0}; (t = dr_sql_token_after(t)).len > 0;) {
-        /* SQLite has "x IN table". */
-        if (dr_sql_token_is(t, "select table") ||
-            (dr_sql_token_is(t, "in") && dr_sql_token_after(t).at[0] != '(')) {
-            return true;
-        }
-    }
-    return false;
-}
 
 static enum dr_code take_definition(void *arg, const struct dr_value *v, uint32_t count,
                                     struct dr_err *err)
@@ -66,17 +55,12 @@ static enum dr_code search_once(struct dr_sqldb *db, const char *words, struct s
     return dr_sqldb_query(db, sql[dr_sqldb_info(db)->dialect], &param, 1, take_definition, s, err);
 }
 
-static bool names_table(const char *condition, const char *table)
-{
-    return dr_sql_reads_table(condition, table) ||
-           (!dr_sql_has_name(condition, "select") && dr_sql_has_name(condition, table));
-}
-
 enum dr_code hold_looks_up(struct dr_sqldb *db, const char *condition, const struct dr_sql_table *t,
                            bool *out, struct dr_err *err)
 {
-    struct search s = {.has_query = has_query(condition)};
-    *out = s.has_query && (t == nullptr || names_table(condition, t->name));
+    const enum dr_dialect dialect = dr_sqldb_info(db)->dialect;
+    struct search s = {.has_query = dr_sql_has_subquery(dialect, condition)};
+    *out = s.has_query && (t == nullptr || dr_sql_reads_table(dialect, condition, t->name));
     const bool is_open = !*out && (s.has_query || strchr(condition, '(') != nullptr);
     enum dr_code rc = is_open ? search_once(db, condition, &s, err) : DR_OK;
     s.has_query = true;

@@ -3,11 +3,11 @@
  *
  * A row may stop matching after its key was fixed, and must then stay. But a term with a subquery
  * may be slow, and the purge's own deletions may change its answer. So a term is asked of every row
- * only if ties.c has proven that they cannot. Any other is only asked of a row that has got a new
- * child, or a new row in its group, which never happens on a quiet table.
+ * only if ties.c or ranks.c has shown that they cannot. Any other is only asked of a row that has
+ * got a new child, or a new row in its group, which never happens on a quiet table.
  *
  * The first slice is tried out, and if it is slow or fails, less is asked. The cost is that a
- * change may then go unnoticed, of which the plan warns. */
+ * change may then go unnoticed, which needs a decision. */
 #include <inttypes.h>
 #include <string.h>
 

@@ -121,7 +121,7 @@ static enum dr_code skip_other_header(struct csv *c, bool *is_skipped_out, struc
     *is_skipped_out = has_letters && !is_key_row(c) &&
                       strpbrk(dr_csv_cell(&c->row, c->position[0]), "0123456789") == nullptr;
     if (*is_skipped_out && l->heading[0] == nullptr) {
-        dr_warn(l->warnings, DR_WARN_AMBIGUOUS_INPUT,
+        dr_warn(l->warnings, DR_WARN_READ_AS,
                 "line %zu of the list, \"%.60s\", is taken for a heading of %s", c->row.line,
                 dr_csv_cell(&c->row, 0), l->column[0]->name);
     }

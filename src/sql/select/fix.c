@@ -10,9 +10,12 @@
  * how a row is named, fix_rows.c reads the rows, and fix_list.c does that for a list of keys. */
 #include <string.h>
 
-#include "data/warning.h"
+#include "data/decision.h"
+#include "sql/parse/facts.h"
 #include "sql/select/fix_private.h"
 #include "sql/select/purge_spec.h"
+#include "sql/walk/sight.h"
+#include "store/mask.h"
 
 /* ---- texts that MariaDB and MySQL read as numbers ---- */
 
@@ -20,17 +23,18 @@ enum scope { ALL_ROWS, FIRST_ROWS };
 
 /* Runs the expression only for the warnings that it leaves in the session. May leave a transaction
  * open. */
-static enum dr_code evaluate(struct fixing *x, enum scope scope, struct dr_err *err)
+static enum dr_code evaluate(struct fixing *x, const char *where, enum scope scope,
+                             struct dr_err *err)
 {
     uint64_t ignored = 0;
     DR_TRY(selection_enter_zone(x->db, x->selection->zone, x->arena, err));
     if (scope == FIRST_ROWS) {
         dr_str_add(&x->sql, "SELECT count(drover_value) FROM (SELECT ");
-        dr_sql_add_where(&x->sql, x->selection->where);
+        dr_sql_add_where(&x->sql, where);
         dr_str_addf(&x->sql, " IS TRUE AS drover_value FROM %s LIMIT %d) drover_first",
                     x->table->quoted, DR_SMALL_ITEMS_MAX);
     } else {
-        selection_fix_write_count(x, x->selection->where);
+        selection_fix_write_count(x, where);
     }
     return selection_fix_send_count(x, &ignored, err);
 }
@@ -45,7 +49,7 @@ static void hide_expression_from_batches(struct fixing *x)
     dr_str_clear(&v->asked_again);
     v->costly_count = 0;
     v->if_touched = nullptr;
-    if (dr_sql_has_name(where, "select")) {
+    if (dr_sql_has_subquery(x->table->dialect, where)) {
         v->unchecked = "converts texts";
     }
     for (uint32_t i = 0; i < x->table->column_count; i++) {
@@ -55,37 +59,55 @@ static void hide_expression_from_batches(struct fixing *x)
     }
 }
 
-/* With `name = 0`, a SELECT matches every name that is not a number, and warns. MySQL's strict
- * DELETE fails instead, and so does this, with DR_INPUT. Where the client's DELETE would go on,
- * this warns, and on MySQL keeps the expression out of drover's DELETE. May roll back the open
- * transaction, and leave another one open. */
-static enum dr_code check_conversions(struct fixing *x, struct dr_err *err)
+/* May roll back the open transaction, and leave another one open. */
+static enum dr_code try_conversions(struct fixing *x, const char *where, bool *has_failed_out,
+                                    struct dr_err *err)
 {
     DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->db, nullptr, err);
-    enum dr_code rc = evaluate(x, ALL_ROWS, err);
+    enum dr_code rc = evaluate(x, where, ALL_ROWS, err);
     if (rc == DR_UNREACHABLE || rc == DR_BUSY) { /* it timed out, as the survey's count may */
         dr_sqldb_rollback(x->db);
         dr_err_clear(err);
-        rc = evaluate(x, FIRST_ROWS, err);
+        rc = evaluate(x, where, FIRST_ROWS, err);
     }
     DR_TRY(rc);
     selection_read_last_warning(&sql);
-    const bool has_failed_conversion =
-        dr_sql_number(&sql, "SELECT IFNULL(@drover_code IN (1292, 1411), 0)") != 0;
-    if (!has_failed_conversion) {
-        return sql.rc;
+    *has_failed_out = dr_sql_number(&sql, "SELECT IFNULL(@drover_code IN (1292, 1411), 0)") != 0;
+    return sql.rc;
+}
+
+/* With `name = 0`, a SELECT matches every name that is not a number, and warns. Where the client's
+ * strict DELETE or UPDATE would fail instead, so does this, with DR_INPUT. Elsewhere it requires a
+ * decision, unless the other terms leave those rows out, and on MySQL it keeps the expression out
+ * of drover's DELETE. Has the effects of try_conversions. */
+static enum dr_code check_conversions(struct fixing *x, struct dr_err *err)
+{
+    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->db, nullptr, err);
+    const struct dr_sql_selection *s = x->selection;
+    bool has_failed = false;
+    DR_TRY(try_conversions(x, s->where, &has_failed, err));
+    if (!has_failed) {
+        return DR_OK;
     }
     const bool is_strict = dr_sql_number(&sql, "SELECT @@global.sql_mode LIKE '%%STRICT%%'") > 0;
     const bool is_mysql = dr_sqldb_info(x->db)->is_mysql;
-    if (is_strict && is_mysql) {
-        return dr_fail(
-            err, DR_INPUT,
-            "where: it reads a text as a number or date, which fails for some rows, so "
-            "the server would refuse the DELETE; put the value in quotes, as in code = '0'");
+    if (is_strict && (is_mysql || dr_mask_is_update(s->mask))) {
+        return dr_fail(err, DR_INPUT,
+                       "where: it reads a text as a number or date, which fails for some rows, so "
+                       "the server would refuse the %s; put the value in quotes, as in code = '0'",
+                       s->mask != nullptr ? "UPDATE" : "DELETE");
     }
-    dr_warn(x->selection->warnings, DR_WARN_SELECTS_MORE,
+    const char *others = x->verdict.without_conversion;
+    if (others != nullptr) {
+        const char *narrowed = dr_sql_format(&sql, "CASE WHEN %s THEN (%s) END", others, s->where);
+        DR_TRY(try_conversions(x, narrowed, &has_failed, err));
+    }
+    if (has_failed) {
+        dr_require_decision(
+            s->warnings, DR_LOSS_SELECTS_MORE, "texts-as-numbers", s->table,
             "the expression reads a text as a number or date, which fails for some rows; "
             "such a text counts as 0 or NULL. Write code = '0' to compare texts");
+    }
     if (is_mysql) {
         hide_expression_from_batches(x);
     }
@@ -130,12 +152,27 @@ static enum dr_code prepare_ranking(struct fixing *x, struct dr_err *err)
     return DR_OK;
 }
 
+static enum dr_code guard_sight(const struct fixing *x, struct dr_err *err)
+{
+    const struct dr_sql_selection *s = x->selection;
+    DR_TRY(dr_sql_sight_guard(x->db, x->table, s->where, err));
+    DR_JSON_EACH (assignment, s->assignments) {
+        DR_TRY(dr_sql_sight_guard(x->db, x->table, json_string_value(assignment), err));
+    }
+    const char *query = dr_json_get_text(s->kept, "query");
+    if (query == nullptr) {
+        return DR_OK;
+    }
+    return dr_sql_sight_guard(x->db, x->table, dr_arena_printf(x->arena, "(%s\n)", query), err);
+}
+
 /* Sets x->table and the fields under "What is selected". The keys must be fixed if verdict.why is
  * set afterwards. May warn, and leave a transaction open. */
 static enum dr_code judge(struct fixing *x, struct dr_err *err)
 {
     const struct dr_sql_selection *s = x->selection;
     DR_TRY(dr_sql_table_describe(x->db, s->schema, s->table, &x->table, err));
+    DR_TRY(s->needs_sight ? guard_sight(x, err) : DR_OK);
     x->verdict.is_watched = dr_calloc(x->table->column_count + 1, sizeof(bool));
     if (s->pinned_max > 0) {
         memset(x->verdict.is_watched, s->pins_values, x->table->column_count);
@@ -143,7 +180,7 @@ static enum dr_code judge(struct fixing *x, struct dr_err *err)
     } else if (s->where != nullptr) {
         DR_TRY(selection_judge(x->db, s, x->table, x->arena, &x->verdict, err));
     }
-    if (x->verdict.may_convert && x->table->dialect == DR_SQL_MARIADB) {
+    if (x->verdict.may_convert) {
         DR_TRY(check_conversions(x, err));
     }
     x->kept = (struct selection_kept){
@@ -154,6 +191,10 @@ static enum dr_code judge(struct fixing *x, struct dr_err *err)
     }
     if (s->may_move && x->verdict.why == nullptr) {
         x->verdict.why = "rows may move in the index that finds them";
+    }
+    if (s->fixes_negated && x->verdict.why == nullptr && x->table->key.count > 0 &&
+        x->table->heirs.count == 0 && dr_sql_has_negated_subquery(x->table->dialect, s->where)) {
+        x->verdict.why = "a table that is emptied meanwhile would select more";
     }
     if (s->newest != nullptr) {
         DR_TRY(prepare_ranking(x, err));
@@ -242,10 +283,12 @@ static enum dr_code fix(struct fixing *x, struct dr_err *err)
                                    x->slices, err));
     }
     if (x->verdict.unchecked != nullptr && x->kept.value_count == 0) {
-        dr_warn(x->selection->warnings, DR_WARN_NOT_CHECKED_AGAIN,
-                "the condition %s and cannot be fully checked again, so a row that "
-                "stops matching during the run may still %s",
-                x->verdict.unchecked, x->selection->mask != nullptr ? "be changed" : "go");
+        dr_require_decision(x->selection->warnings, DR_LOSS_NOT_CHECKED_AGAIN, "unchecked-rows",
+                            x->selection->table,
+                            "the condition %s and cannot be fully checked again, so a row that "
+                            "stops matching during the run may still %s",
+                            x->verdict.unchecked,
+                            x->selection->mask != nullptr ? "be changed" : "go");
     }
     if (x->slice.parts == 0 && x->selection->pinned_max == 0) {
         DR_TRY(check_twins(x, err));

@@ -11,6 +11,7 @@
 #include <strings.h>
 
 #include "base/sorter.h"
+#include "data/decision.h"
 #include "data/warning.h"
 #include "sql/select/select_private.h"
 
@@ -319,9 +320,10 @@ enum dr_code selection_list_read(struct selection_list *l, const struct dr_sql_s
     DR_TRY(json_is_string(s->list) ? selection_csv_read(l, s->list, err)
                                    : read_array(l, s->list, err));
     if (l->long_count >= ROUND_IDS_MIN && l->round_count == l->long_count) {
-        dr_warn(l->warnings, DR_WARN_AMBIGUOUS_INPUT,
-                "all listed ids have only zeros after their 15th digit; a spreadsheet may "
-                "have rounded them");
+        dr_require_decision(
+            l->warnings, DR_LOSS_AMBIGUOUS_INPUT, "rounded-ids", s->table,
+            "all listed ids have only zeros after their 15th digit; a spreadsheet may have rounded "
+            "them to those of other rows, so export them again as text");
     }
     return DR_OK;
 }

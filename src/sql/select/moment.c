@@ -6,9 +6,10 @@
 #include <string.h>
 
 #include "base/zone.h"
-#include "data/warning.h"
+#include "data/decision.h"
 #include "sql/db/script.h"
 #include "sql/db/sqldb_catalog.h"
+#include "sql/parse/facts.h"
 #include "sql/select/purge_spec.h"
 #include "sql/select/select_private.h"
 
@@ -159,19 +160,95 @@ enum dr_code selection_read_settings(const struct dr_sql_moment *m, struct dr_ar
     return rc;
 }
 
-/* Whether the expression has a token that matches, and is followed by one of `next` if that is
- * given. */
-static bool has_token(const char *where, const char *pattern, const char *next)
+static bool matches(struct dr_sql_token t, const char *pattern)
 {
     char text[32];
+    (void)snprintf(text, sizeof text, "%.*s", (int)t.len, t.at);
+    return fnmatch(pattern, text, FNM_EXTMATCH) == 0;
+}
+
+/* Whether the expression has a token in double quotes, which is followed by one of `next` if that
+ * is given. */
+static bool has_double_quotes(const char *where, const char *next)
+{
     for (struct dr_sql_token t = {where, 0}; (t = dr_sql_token_after(t)).len > 0;) {
-        (void)snprintf(text, sizeof text, "%.*s", (int)t.len, t.at);
-        if (fnmatch(pattern, text, FNM_EXTMATCH) == 0 &&
-            (next == nullptr || dr_sql_token_is(dr_sql_token_after(t), next))) {
+        if (*t.at == '"' && (next == nullptr || dr_sql_token_is(dr_sql_token_after(t), next))) {
             return true;
         }
     }
     return false;
+}
+
+/* As in kind = "note", where the table also has a column of that name. */
+static bool has_quoted_value(const char *where)
+{
+    struct dr_sql_token before = {where, 0};
+    bool opens_list = false;
+    for (struct dr_sql_token t; (t = dr_sql_token_after(before)).len > 0; before = t) {
+        const bool is_value = opens_list || dr_sql_token_is(before, "= < > like regexp rlike");
+        if (*t.at == '"' && is_value && !dr_sql_token_is(dr_sql_token_after(t), ".")) {
+            return true;
+        }
+        opens_list = *t.at == '(' && dr_sql_token_is(before, "in");
+    }
+    return false;
+}
+
+static void report_double_quotes(const struct dr_sql_moment *m)
+{
+    static const char text[] = "double quotes enclose a name here, but a text in the server's own "
+                               "client; write `name` or 'text'";
+    if (has_quoted_value(m->written)) {
+        dr_require_decision(m->warnings, DR_LOSS_AMBIGUOUS_INPUT, "quoted-names", nullptr, "%s",
+                            text);
+    } else {
+        dr_warn(m->warnings, DR_WARN_READ_AS, "%s", text);
+    }
+}
+
+/* These modes change only functions, and the comparisons that do not ignore trailing blanks. */
+static void check_modes(const struct dr_sql_moment *m, const struct dr_sql_reading *reading,
+                        struct dr_arena *a)
+{
+    if (!dr_sql_has_mode(reading, "ORACLE") &&
+        !dr_sql_has_mode(reading, "PAD_CHAR_TO_FULL_LENGTH")) {
+        return;
+    }
+    const struct dr_syntax_facts f = dr_syntax_facts_of(reading->dialect, m->written, a);
+    bool may_differ = reading->is_mysql; /* its usual collations do not pad */
+    for (size_t i = 0; i < f.calls.count; i++) {
+        may_differ |= !dr_syntax_is(&f.syntax, f.calls.at[i], DR_SQL_CLOCKS);
+    }
+    for (long i = 0; i < f.syntax.count; i++) {
+        may_differ |= dr_syntax_is(&f.syntax, i, "like regexp rlike binary collate");
+    }
+    if (may_differ) {
+        dr_require_decision(
+            m->warnings, DR_LOSS_AMBIGUOUS_INPUT, "standard-sql-mode", nullptr,
+            "the expression is evaluated without the modes ORACLE and "
+            "PAD_CHAR_TO_FULL_LENGTH of the server's sql_mode, so it may select other rows "
+            "than in your client");
+    }
+}
+
+/* PostgreSQL. Something like '1.2.10' is a date only where the server rejects a word instead. */
+static enum dr_code check_short_years(struct dr_sql_moment *m, const char *where,
+                                      struct dr_arena *a, struct dr_err *err)
+{
+    bool is_text = true;
+    for (struct dr_sql_token t = {where, 0}; is_text && (t = dr_sql_token_after(t)).len > 0;) {
+        if (matches(t, "'[0-9]?([0-9])[-/.]+([0-9])[-/.][0-9][0-9][' ]*")) {
+            const char *with_word =
+                dr_arena_printf(a, "%.*s'a'%s", (int)(t.at - where), where, t.at + t.len);
+            DR_TRY(accepts(m, with_word, &is_text, err));
+        }
+    }
+    if (!is_text) {
+        dr_require_decision(m->warnings, DR_LOSS_AMBIGUOUS_INPUT, "two-digit-years", nullptr,
+                            "a date with a two-digit year is read in the order of the server's "
+                            "DateStyle; write it as 2024-01-31");
+    }
+    return DR_OK;
 }
 
 /* Sets *out to the expression in the form of drover's session. On MariaDB too, "a" is a name
@@ -185,38 +262,23 @@ static enum dr_code translate(struct dr_sql_moment *m, struct dr_arena *a, const
     struct dr_sql_reading reading;
     struct dr_err ignored = {};
     const bool was_allowed = dr_sql_check_where("where", written, is_pg, &ignored) == DR_OK;
-    enum dr_code rc = selection_read_settings(m, a, &reading, err);
+    DR_TRY(selection_read_settings(m, a, &reading, err));
     const bool is_in_doubt = was_allowed && !is_pg && !dr_sql_has_mode(&reading, "ANSI_QUOTES") &&
-                             has_token(written, "\"*", nullptr);
+                             has_double_quotes(written, nullptr);
     reading.quotes_enclose_names = is_in_doubt;
-    if (rc == DR_OK) {
-        rc = dr_sql_translate(&reading, "where", written, a, out, err);
+    DR_TRY(dr_sql_translate(&reading, "where", written, a, out, err));
+    check_modes(m, &reading, a);
+    if (!is_in_doubt) {
+        return is_pg ? check_short_years(m, *out, a, err) : DR_OK;
     }
-    if (dr_sql_has_mode(&reading, "ORACLE") ||
-        dr_sql_has_mode(&reading, "PAD_CHAR_TO_FULL_LENGTH")) {
-        dr_warn(m->warnings, DR_WARN_AMBIGUOUS_INPUT,
-                "the expression is evaluated without the modes ORACLE and "
-                "PAD_CHAR_TO_FULL_LENGTH of the server's sql_mode");
+    if (!has_double_quotes(written, "= < > ! . is in not like between regexp rlike")) {
+        DR_TRY(accepts(m, *out, &reading.quotes_enclose_names, err));
     }
-    if (was_allowed && is_pg &&
-        has_token(written, "'[0-9]?([0-9])[-/.]+([0-9])[-/.][0-9][0-9][' ]*", nullptr)) {
-        dr_warn(m->warnings, DR_WARN_AMBIGUOUS_INPUT,
-                "a date with a two-digit year is read in the order of the server's "
-                "DateStyle; write it as 2024-01-31");
-    }
-    if (rc == DR_OK && is_in_doubt &&
-        !has_token(written, "\"*", "= < > ! . is in not like between regexp rlike")) {
-        rc = accepts(m, *out, &reading.quotes_enclose_names, err);
-    }
-    if (rc == DR_OK && is_in_doubt && !reading.quotes_enclose_names) {
+    if (!reading.quotes_enclose_names) {
         return dr_sql_translate(&reading, "where", written, a, out, err);
     }
-    if (is_in_doubt) {
-        dr_warn(m->warnings, DR_WARN_AMBIGUOUS_INPUT,
-                "double quotes enclose a name here, but a text in the server's "
-                "own client; write `name` or 'text'");
-    }
-    return rc;
+    report_double_quotes(m);
+    return DR_OK;
 }
 
 enum dr_code dr_sql_moment_read_clock(struct dr_sql_moment *m, struct dr_arena *a,

@@ -6,6 +6,7 @@
 
 #include "base/json.h"
 #include "base/json_scan.h"
+#include "sql/parse/facts.h"
 #include "sql/select/select.h"
 #include "sql/text/sqltext.h"
 
@@ -90,18 +91,6 @@ static enum dr_code read_where(const json_t *job, const char *key, bool is_postg
     return take_where(key, dr_json_get_text(job, key), is_postgres, a, out, err);
 }
 
-/* The text may be a client's, whose comments and quotes have not been checked. */
-static bool has_select(const char *text)
-{
-    for (const char *at = text; (at = strcasestr(at, "select")) != nullptr; at++) {
-        if (at > text && !dr_sql_is_name_byte(at[-1]) &&
-            !dr_sql_is_name_byte(at[strlen("select")])) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Cuts the next part off a slice, and checks it. *out is NULL if it is empty. */
 static enum dr_code read_part(const char **rest, bool is_postgres, struct dr_arena *a,
                               const char **out, struct dr_err *err)
@@ -141,10 +130,10 @@ static enum dr_code read_expression(const json_t *job, const struct dr_stored_mo
     out->is_fixed = out->is_slice && !is_ranked;
     if (out->is_slice) {
         DR_TRY(read_slice(dr_json_get_string(job, "slice"), is_postgres, a, out, err));
-        out->reads_other_rows = !is_ranked && has_select(out->where);
+        out->reads_other_rows = !is_ranked && dr_sql_has_subquery(dialect, out->where);
         return DR_OK;
     }
-    out->reads_other_rows = !is_ranked && written != nullptr && has_select(written);
+    out->reads_other_rows = !is_ranked && dr_sql_may_have_subquery(written);
     out->written = copy_or_null(a, written);
     if (moment->where != nullptr) {
         return take_where("where", moment->where, is_postgres, a, &out->where, err);

@@ -4,6 +4,8 @@
  * any of these. Planning thread. */
 #include "sql/select/roles.h"
 
+#include "sql/parse/facts.h"
+
 #include <ctype.h>
 #include <string.h>
 #include <strings.h>
@@ -142,17 +144,6 @@ bool selection_is_reset(const struct selection_text *t, long i, bool is_query)
 
 /* ---- tables ---- */
 
-bool selection_has_subquery(const struct selection_text *t, const struct dr_node *n)
-{
-    for (long i = n->from; i < n->upto; i++) {
-        const bool is_in_table = is_unknown(t, i) && is_at(t, i - 1, "in") && !is_at(t, i, "(");
-        if (is_at(t, i, "select table") || is_in_table) {
-            return true;
-        }
-    }
-    return false;
-}
-
 bool selection_may_be_table(const struct selection_text *t, long i)
 {
     const struct dr_node *n = t->named[i];
@@ -211,7 +202,7 @@ static enum dr_code read_doubts(struct dr_sqldb *db, struct selection_text *t, s
     const enum dr_dialect dialect = t->table->dialect;
     DR_AUTO(str) struct dr_str words = {};
     (void)json_object_clear(t->doubts);
-    if (dialect != DR_SQL_POSTGRES && !selection_has_subquery(t, t->syntax.root)) {
+    if (dialect != DR_SQL_POSTGRES && !dr_node_has_subquery(&t->syntax, t->syntax.root)) {
         return DR_OK;
     }
     dr_str_add(&words, t->table->name);

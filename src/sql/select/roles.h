@@ -30,7 +30,6 @@ struct selection_text {
  * the rest of `t`, and replaces the contents of t->doubts. */
 enum dr_code selection_read_text(struct dr_sqldb *db, const char *text, struct selection_text *t,
                                  struct dr_err *err);
-bool selection_has_subquery(const struct selection_text *t, const struct dr_node *n);
 /* These ask about the token at `i`. */
 bool selection_may_be_table(const struct selection_text *t, long i);
 bool selection_is_view(const struct selection_text *t, long i);
@@ -41,6 +40,13 @@ bool selection_is_unsteady(const struct selection_text *t, long i);
 bool selection_is_reset(const struct selection_text *t, long i, bool is_query);
 /* A table that may lose rows. */
 bool selection_may_shrink(const struct selection_text *t, long i);
+
+/* ---- ranks.c ---- */
+
+/* Whether the term only bounds how many of the table's rows are taken, by a LIMIT. */
+bool selection_only_limits(const struct selection_text *t, const struct dr_node *term);
+/* Whether it stays true while the rows that it selects are deleted, because it ranks them. */
+bool selection_ranks_rows(const struct selection_text *t, const struct dr_node *term);
 
 /* ---- changed.c ---- */
 

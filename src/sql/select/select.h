@@ -115,9 +115,13 @@ struct dr_sql_selection {
     const char *mask;          /* names the columns that change, if no row is deleted; or NULL */
     const char *history_table; /* or NULL */
     bool allows_triggers;
-    bool tells_nulls; /* warn if the masks leave NULL in selected rows */
-    bool may_move;    /* the walk could meet a row twice, which an update must not */
-    bool asks_extent; /* the table could not be counted */
+    /* Subqueries must see all rows, in `where`, `kept` and these assignments, which may be NULL. */
+    bool needs_sight;
+    const json_t *assignments;
+    bool fixes_negated; /* the keys are fixed if a negated subquery selects them */
+    bool tells_nulls;   /* warn if the masks leave NULL in selected rows */
+    bool may_move;      /* the walk could meet a row twice, which an update must not */
+    bool asks_extent;   /* the table could not be counted */
     const struct dr_stored_moment *moment; /* of the survey */
     /* What the plan computes once (kept.h). Each is NULL unless something is. */
     const json_t *kept;                 /* the job's */

@@ -47,6 +47,7 @@ struct selection_verdict {
     const char *if_touched;
     bool *is_tested;
     bool may_convert; /* MariaDB may have to read a text column as a number or a date */
+    const char *without_conversion; /* the terms for which it need not, or NULL */
     const char
         *unchecked; /* why another's write may go unnoticed, after "the condition"; or NULL */
     /* For again.c, in the arena. The text is the expression, followed by its views. */

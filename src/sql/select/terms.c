@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "sql/parse/facts.h"
 #include "sql/select/roles.h"
 #include "sql/select/select_private.h"
 #include "store/mask.h"
@@ -86,7 +87,7 @@ void selection_note_asked(struct selection_verdict *v, const struct dr_node *ter
 /* Chance, variables and the row's own columns do not depend on what others write elsewhere. */
 static bool may_read_rows(const struct selection_text *t, const struct dr_node *term)
 {
-    bool may_read = selection_has_subquery(t, term);
+    bool may_read = dr_node_has_subquery(&t->syntax, term);
     for (long i = term->from; i < term->upto; i++) {
         may_read |= selection_is_unsteady(t, i) && !is_at(t, i - 1, "@") &&
                     !is_at(t, i, "ctid rand random randomblob sleep pg_sleep uuid gen_random_uuid");
@@ -106,10 +107,14 @@ static bool judge_doubted(const struct selection_text *t, struct selection_verdi
         return true;
     }
     const struct selection_proof p = prove(t, term, v->is_grouped);
-    const bool is_proven = may_ask && !p.is_unknown && !p.reads_others;
+    bool is_proven = may_ask && !p.is_unknown && !p.reads_others;
     if (is_proven && !p.may_be_slow) {
         return true;
     }
+    if (!is_proven && selection_only_limits(t, term)) {
+        return false; /* the row's own columns are watched */
+    }
+    is_proven |= t->selection->mask == nullptr && selection_ranks_rows(t, term);
     const bool is_tried = t->table->key.count > 0 || t->table->dialect == DR_SQL_SQLITE;
     if (is_tried) {
         DR_ARRAY_GROW_IN(t->arena, v->costly, v->costly_count, v->costly_room);
@@ -150,7 +155,7 @@ static bool finds_partner(const struct selection_text *t, const struct dr_node *
 static bool may_ask_again(const struct selection_text *t, struct selection_verdict *v,
                           const struct dr_node *term)
 {
-    const bool is_query = selection_has_subquery(t, term);
+    const bool is_query = dr_node_has_subquery(&t->syntax, term);
     const long used = find_unsteady(t, term, is_query);
     long read = DR_NO_TOKEN;
     bool only_shrinks = used == DR_NO_TOKEN;
@@ -181,18 +186,46 @@ static bool names_column(const struct selection_text *t, long i, uint32_t column
            dr_syntax_is_named(&t->syntax, i, t->table->column[column].name);
 }
 
-/* Whether MariaDB may have to read a text column as a number or a date. */
+/* As in "code = 0" and "code IN (0, 1)". */
+static bool is_compared_number(const struct selection_text *t, long i)
+{
+    return isdigit((unsigned char)*t->syntax.token[i].at) != 0 &&
+           (is_at(t, i - 1, "= < > between") || is_at(t, i - 2, "in"));
+}
+
+/* Whether MariaDB may have to read a text column as a number or a date. The types of another
+ * table's columns are not known. */
 static bool may_convert(const struct selection_text *t, const struct dr_node *term)
 {
+    const bool is_query = dr_node_has_subquery(&t->syntax, term);
     bool has_text = false;
-    bool has_other = dr_node_find(term, DR_NODE_CALL) != nullptr || term->upto - term->from <= 2;
+    bool has_other =
+        is_query || dr_node_find(term, DR_NODE_CALL) != nullptr || term->upto - term->from <= 2;
     for (long i = term->from; i < term->upto; i++) {
         has_other |= isdigit((unsigned char)*t->syntax.token[i].at) != 0;
+        has_text |= is_query && is_compared_number(t, i);
         for (uint32_t k = 0; t->named[i] != nullptr && k < t->table->column_count; k++) {
-            has_text |= t->table->column[k].logical == DR_LOGICAL_TEXT && names_column(t, i, k);
+            const bool is_text = t->table->column[k].logical == DR_LOGICAL_TEXT;
+            has_text |= is_text && names_column(t, i, k);
+            has_other |= !is_text && names_column(t, i, k);
         }
     }
     return has_text && has_other;
+}
+
+static void note_conversion(const struct selection_text *t, struct selection_verdict *v,
+                            const struct dr_node *term)
+{
+    if (t->table->dialect != DR_SQL_MARIADB) {
+        return;
+    }
+    if (may_convert(t, term)) {
+        v->may_convert = true;
+        return;
+    }
+    const char *text = dr_syntax_text(&t->syntax, term->from, term->upto);
+    const char *earlier = v->without_conversion != nullptr ? v->without_conversion : "TRUE";
+    v->without_conversion = dr_arena_printf(t->arena, "%s AND (%s)", earlier, text);
 }
 
 static void watch_columns(const struct selection_text *t, struct selection_verdict *v,
@@ -227,7 +260,7 @@ enum dr_code selection_judge(struct dr_sqldb *db, const struct dr_sql_selection 
     out->is_tested = alloc_column_flags(&t);
     dr_nodes_add_terms(&t.syntax, &terms, t.own);
     for (size_t i = 0; i < terms.count; i++) {
-        out->may_convert |= may_convert(&t, terms.at[i]);
+        note_conversion(&t, out, terms.at[i]);
         if (may_ask_again(&t, out, terms.at[i])) {
             selection_note_asked(out, terms.at[i]);
         } else if (asks_touched_rows(&t)) {

@@ -223,21 +223,6 @@ bool dr_sql_is_word(const char *text, const char *words)
     return dr_sql_token_is((struct dr_sql_token){text, strlen(text)}, words);
 }
 
-bool dr_sql_reads_table(const char *text, const char *table)
-{
-    size_t bytes = strlen(table);
-    bool has_query = dr_sql_has_name(text, "select");
-    for (const char *at = text; has_query && *at != '\0'; at += dr_sql_token_bytes(at)) {
-        size_t len = dr_sql_token_bytes(at);
-        size_t quotes = *at == '"';
-        if (len == bytes + 2 * quotes && strncasecmp(at + quotes, table, bytes) == 0 &&
-            at[len] != '.') {
-            return true;
-        }
-    }
-    return false;
-}
-
 bool dr_sql_is_many(uint64_t rows_matched, uint64_t rows_total)
 {
     return rows_matched >= rows_total / MANY_SHARE + (rows_total % MANY_SHARE != 0);

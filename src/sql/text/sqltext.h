@@ -47,8 +47,6 @@ bool dr_sql_is_name_byte(char c);
 bool dr_sql_begins_with(const char *statement, const char *const *keywords);
 /* Whether `name` occurs in the text as a whole word, outside single quotes. */
 bool dr_sql_has_name(const char *text, const char *name);
-/* Whether a subquery names the table, other than in front of a column. */
-bool dr_sql_reads_table(const char *text, const char *table);
 /* Whether an expression selects so many rows, a tenth or more, that reading all of them is
  * efficient. */
 bool dr_sql_is_many(uint64_t rows_matched, uint64_t rows_total);

@@ -7,9 +7,10 @@
 #include <text/sql/walk/sight_policies.sql.h>
 #include <text/sql/walk/sight_tables.sql.h>
 
-#include "data/warning.h"
+#include "data/consent.h"
 #include "sql/db/script.h"
 #include "sql/db/sqldb_catalog.h"
+#include "sql/parse/facts.h"
 #include "sql/table/columns.h"
 #include "sql/text/sqltext.h"
 #include "sql/text/stored_moment.h"
@@ -43,28 +44,45 @@ enum dr_code dr_sql_sight_misfits(const struct dr_sql_undo_check_table *t,
     return x.rc;
 }
 
-enum dr_code dr_sql_sight_note(struct dr_sqldb *db, const struct dr_sql_table *t, const char *where,
-                               struct dr_warnings *warnings, struct dr_arena *a,
-                               const char **sight_out, struct dr_err *err)
+enum dr_code dr_sql_sight_note(struct dr_sqldb *db, const struct dr_sql_table *t,
+                               struct dr_arena *a, const char **sight_out, struct dr_err *err)
 {
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, nullptr, err);
     const char *sight = t->has_row_security ? ask(&x, sight_policies_sql, t->schema, t->name) : "";
     *sight_out = sight[0] == '\0' ? nullptr : dr_arena_strdup(a, sight);
-    if (!x.is_pg || !dr_sql_has_name(where, "select")) {
+    return x.rc;
+}
+
+enum dr_code dr_sql_sight_guard(struct dr_sqldb *db, const struct dr_sql_table *t, const char *text,
+                                struct dr_err *err)
+{
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, nullptr, err);
+    if (!x.is_pg || !dr_sql_has_subquery(x.dialect, text)) {
+        return DR_OK;
+    }
+    const struct dr_syntax_facts f = dr_syntax_facts_of(x.dialect, text, x.arena);
+    DR_AUTO(str) struct dr_str names = {};
+    for (size_t i = 0; i < f.tables.count; i++) {
+        const long name = f.tables.at[i];
+        const long schema = dr_syntax_qualifier(&f.syntax, name);
+        dr_str_add(&names, i > 0 ? "\x1f" : "");
+        dr_sql_quote_table(&names,
+                           schema == DR_NO_TOKEN ? nullptr : dr_syntax_name(&f.syntax, schema),
+                           dr_syntax_name(&f.syntax, name));
+    }
+    dr_sql_bind_text(&x, dr_str_text(&names));
+    /* The job means only those rows of its own table that the login sees. */
+    dr_sql_bind_text(&x, f.negated_subqueries > 0 ? "" : t->quoted);
+    const char *hidden = dr_sql_string(&x, "%s", sight_tables_sql);
+    if (hidden == nullptr) {
         return x.rc;
     }
-    const struct dr_sql_rows secured = dr_sql_query(&x, "%s", sight_tables_sql);
-    for (size_t i = 0; i < secured.count; i++) {
-        const char *name = dr_sql_cell(&secured, i, 0);
-        if (strcmp(name, t->name) == 0 || !dr_sql_reads_table(where, name)) {
-            continue;
-        }
-        dr_warn(warnings, DR_WARN_SELECTS_MORE,
-                "row security applies to %s, which the expression reads: it finds only the rows "
-                "that this login sees, so NOT EXISTS or NOT IN may select too much",
-                dr_sql_cell(&secured, i, 1));
-    }
-    return x.rc;
+    return DR_REFUSE_WITHOUT(
+        DR_CONSENT_ROW_SECURITY, err,
+        "row security applies to %s, which a subquery reads, so rows that it hides would count as "
+        "missing; use a login that sees them, such as one with BYPASSRLS, or set "
+        "‹allow_row_security›: true if only the visible ones matter",
+        hidden);
 }
 
 enum dr_code dr_sql_sight_check(struct dr_sqldb *db, const struct dr_sql_table *t,

@@ -6,15 +6,15 @@
 #include "sql/table/table.h"
 #include "sql/walk/undo_check.h"
 
-struct dr_warnings;
-
 /* For a plan. Sets *sight_out to the table's policies, for dr_stored_moment.sight, or to NULL if
- * none apply. The text lives in the arena. Warns of the other tables with row security that a
- * subquery of `where` reads. */
+ * none apply. The text lives in the arena. */
 DR_MUST enum dr_code dr_sql_sight_note(struct dr_sqldb *db, const struct dr_sql_table *t,
-                                       const char *where, struct dr_warnings *warnings,
                                        struct dr_arena *a, const char **sight_out,
                                        struct dr_err *err);
+/* For the plan of a job on `t`. DR_REFUSED if row security may hide rows from a subquery of the
+ * text, which may be NULL. It follows views, but not functions. */
+DR_MUST enum dr_code dr_sql_sight_guard(struct dr_sqldb *db, const struct dr_sql_table *t,
+                                        const char *text, struct dr_err *err);
 
 /* The rows that WITH CHECK would keep a rollback from putting back. */
 DR_MUST enum dr_code dr_sql_sight_misfits(const struct dr_sql_undo_check_table *t,

@@ -1,20 +1,26 @@
 -- SPDX-License-Identifier: Apache-2.0
--- The tables of which row security may hide rows from this login, each with the names that lead to it:
--- its own, and those of the views that read it with the login's rights.
-WITH RECURSIVE policy AS (
-    SELECT polrelid, polpermissive AS permits, pg_get_expr(polqual, polrelid) = 'true' AS is_open
-    FROM pg_policy
-    WHERE polcmd IN ('*', 'r')
-      AND EXISTS (SELECT FROM unnest(polroles) r WHERE CASE r WHEN 0 THEN true ELSE pg_has_role(r, 'USAGE') END)
+-- The first table of which row security may hide rows, among the named relations and what their views read.
+-- The names are separated by the byte 31. The second parameter names a table to leave out, or is empty.
+-- A view reads with its owner's rights, unless it has security_invoker.
+WITH RECURSIVE login AS (
+    SELECT oid FROM pg_roles WHERE rolname = current_user
 ), way AS (
-    SELECT oid AS named, oid AS hidden FROM pg_class c
-    WHERE CASE WHEN relrowsecurity THEN row_security_active(oid) AND has_any_column_privilege(oid, 'SELECT') END
-      AND (SELECT bool_or(permits AND is_open) AND bool_and(permits OR is_open) FROM policy WHERE polrelid = c.oid) IS NOT TRUE
+    SELECT to_regclass(name)::oid AS relation, login.oid AS reader FROM unnest(string_to_array(?::text, chr(31))) name, login
     UNION
-    SELECT v.oid, way.hidden FROM way
-    JOIN pg_depend d ON d.refclassid = 'pg_class'::regclass AND d.refobjid = way.named AND d.classid = 'pg_rewrite'::regclass
-    JOIN pg_rewrite r ON r.oid = d.objid
-    JOIN pg_class v ON v.oid = r.ev_class AND v.relkind = 'v'
-    WHERE v.reloptions::text ~* 'security_invoker=(t|on|y|1)' OR pg_has_role(v.relowner, 'USAGE')
+    SELECT d.refobjid, CASE WHEN v.reloptions::text ~* 'security_invoker=(t|on|y|1)' THEN (TABLE login) ELSE v.relowner END
+    FROM way
+    JOIN pg_class v ON v.oid = way.relation AND v.relkind = 'v'
+    JOIN pg_rewrite r ON r.ev_class = v.oid AND r.ev_type = '1'
+    JOIN pg_depend d ON d.classid = 'pg_rewrite'::regclass AND d.objid = r.oid AND d.refclassid = 'pg_class'::regclass
 )
-SELECT c.relname::text, hidden::regclass::text FROM way JOIN pg_class c ON c.oid = named ORDER BY 2, 1
+SELECT c.oid::regclass::text FROM way
+JOIN pg_class c ON c.oid = way.relation AND c.relrowsecurity
+JOIN pg_roles reader ON reader.oid = way.reader AND NOT reader.rolsuper AND NOT reader.rolbypassrls
+WHERE c.oid IS DISTINCT FROM to_regclass(nullif(?::text, ''))::oid
+  AND (c.relforcerowsecurity OR NOT pg_has_role(reader.oid, c.relowner, 'USAGE'))
+  AND (SELECT bool_or(polpermissive AND is_open) AND bool_and(polpermissive OR is_open)
+       FROM pg_policy, LATERAL (SELECT pg_get_expr(polqual, polrelid) = 'true' AS is_open) qual
+       WHERE polrelid = c.oid AND polcmd IN ('*', 'r')
+         AND EXISTS (SELECT FROM unnest(polroles) r
+                     WHERE CASE r WHEN 0 THEN true ELSE pg_has_role(reader.oid, r, 'USAGE') END)) IS NOT TRUE
+ORDER BY 1 LIMIT 1

@@ -12,11 +12,11 @@ import sys
 
 import paths  # noqa: F401
 from sql_site import open_site
-from harness import ALL, DROVER, KILLED, case, run_cases
+from harness import ALL, DROVER, KILLED, REFUSED, case, run_cases
 
 SEED = int(os.environ.get("SEED", "1"))
 CHILDREN = "--with-children"
-WARNING = "fully checked"  # wording: tells this warning from the others
+ACCEPT = "--accept", "unchecked-rows:threads"
 LAST = "SELECT thread_id, max(at) AS latest FROM messages GROUP BY thread_id"
 JOINED = "SELECT t.id FROM threads t LEFT JOIN messages m ON m.thread_id = t.id AND m.at > 500 WHERE m.id IS NULL"
 IDLE = (
@@ -57,6 +57,18 @@ ENTANGLED = (
     "id - 1 IN (SELECT thread FROM activity WHERE thread < 20) OR id = 1",
     "id < 20 AND id IN (SELECT thread_id + 1 FROM messages UNION SELECT 1)",
 )
+# Each selects those of three copies that are not the first.
+DUPLICATES = (
+    "id NOT IN (SELECT min(id) FROM copies GROUP BY name)",
+    "id NOT IN (SELECT * FROM (SELECT min(c.id) AS id FROM copies c GROUP BY c.name) x)",
+    "id > (SELECT min(id) FROM copies c WHERE c.name = copies.name)",
+    "EXISTS (SELECT 1 FROM copies c WHERE abs(c.name) = abs(copies.name) AND c.id < copies.id)",
+    "id IN (SELECT a.id FROM copies a JOIN copies b ON a.name = b.name AND a.id > b.id)",
+    "id IN (SELECT id FROM (SELECT id, row_number() OVER (PARTITION BY name ORDER BY id) AS n FROM copies) x"
+    " WHERE n > 1)",
+    "id IN (WITH r AS (SELECT id, rank() OVER (PARTITION BY name ORDER BY id) n FROM copies)"
+    " SELECT id FROM r WHERE n <> 1)",
+)
 
 
 def share(db, forms):
@@ -96,33 +108,33 @@ def post(db, thread):
            f"INSERT INTO visits VALUES (99, {thread});")
 
 
-def purge_around_a_post(db, where):
+def purge_around_a_post(db, where, *options):
     refill(db)
     others = ids(db, "threads") - ids(db, "threads", where)
-    said = db.purge("threads", where, CHILDREN, batch=30, fault="family.committed=kill", code=KILLED)
+    db.purge("threads", where, CHILDREN, *options, batch=30, fault="family.committed=kill", code=KILLED)
     post(db, 22)
     assert 22 not in others | ids(db, "threads", where), where
     db.drover("run", "1", "--yes")
     assert ids(db, "threads") == others | {22}, where
     assert ids(db, "messages", "thread_id = 22") == {43, 44, 99}, where
-    return said
 
 
 @case(*ALL)
 def a_thread_with_a_new_message_stays_with_its_children(db):
     create(db)
     for where in share(db, IDLE):
-        assert WARNING not in purge_around_a_post(db, where), where
-    assert WARNING in purge_around_a_post(db, ENTANGLED[0])
+        purge_around_a_post(db, where)
+    purge_around_a_post(db, ENTANGLED[0], *ACCEPT)
 
 
 @case("sqlite", long=ALL)
-def the_purges_own_deletions_change_nothing_and_the_plan_warns(db):
+def the_purges_own_deletions_change_nothing_and_need_a_decision(db):
     create(db)
     for where in ENTANGLED:
         refill(db)
         others = ids(db, "threads") - ids(db, "threads", where)
-        assert WARNING in db.purge("threads", where, CHILDREN, batch=10), where
+        assert ACCEPT[1] in db.purge("threads", where, CHILDREN, code=REFUSED), where
+        db.purge("threads", where, CHILDREN, *ACCEPT, batch=10)
         assert ids(db, "threads") == others and 0 < len(others) < 25, where
 
 
@@ -154,6 +166,25 @@ def a_new_row_keeps_its_group(db):
     post(db, 22)
     db.drover("run", "1", "--yes")
     assert ids(db, "messages") == {43, 44, 99, *range(55, 61)}
+
+
+@case(*ALL)
+def the_last_copy_stays_if_its_twin_has_gone(db):
+    for where in share(db, DUPLICATES):
+        db.fill("copies", "id int PRIMARY KEY, name int", "n, n % 10", 30)
+        db.purge("copies", where, batch=4, fault="erase.after=kill", code=KILLED)
+        db.sql("DELETE FROM copies WHERE id = 9;")
+        db.drover("run", "1", "--yes")
+        assert ids(db, "copies") == {*range(1, 9), 10, 19}, where
+        db.sql("DROP TABLE copies;")
+
+
+@case("sqlite")
+def an_update_whose_condition_would_see_its_own_changes_is_refused(db):
+    db.fill("copies", "id integer PRIMARY KEY, name int, is_first int", "n, n % 10, 0", 30)
+    statement = ("UPDATE copies SET is_first = 1 WHERE id > 1 AND NOT EXISTS"
+                 " (SELECT 1 FROM copies c WHERE c.name = copies.name AND c.is_first = 1)")
+    assert "unchecked-rows:copies" in db.drover("sql", "run", "--url", db.url, statement, "--yes", code=REFUSED)
 
 
 @case("sqlite", "postgres", long=ALL)

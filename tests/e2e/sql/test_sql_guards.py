@@ -549,15 +549,25 @@ def truncate_is_not_advised_under_row_security_and_refused_to_a_blind_login(db):
 
 
 @case("postgres")
-def the_plan_names_a_table_with_row_security_that_a_subquery_reads(db):
+def a_subquery_must_see_all_rows(db):
     url = tenants(db, "asker", "USING (owner = current_user)")
-    db.fill("note", "id int PRIMARY KEY", "n", 8)
+    db.fill("note", "id int PRIMARY KEY, n int", "n, n", 8)
     db.sql("CREATE VIEW own WITH (security_invoker) AS SELECT * FROM doc; CREATE VIEW every AS SELECT * FROM doc;"
-           "GRANT ALL ON note, own, every TO asker;")
-    for source, options in ("doc", ()), ("doc", ("--with-children",)), ("own", ()), ("every", ()):
+           "CREATE VIEW nested AS SELECT id FROM own; GRANT ALL ON note, own, every, nested TO asker;")
+    for source, options in ("doc", ()), ("doc", ("--with-children",)), ("own", ()), ("nested", ()), ("every", ()):
         where = f"NOT EXISTS (SELECT 1 FROM {source} d WHERE d.id = note.id)"
-        said = db.purge("note", where, "--dry-run", *options, url=url)
-        assert ("row security applies to doc" in said) == (source != "every"), said  # wording: it has no code
+        said = db.purge("note", where, "--dry-run", *options, url=url, code=REFUSED * (source != "every"))
+        assert ("--allow-row-security" in said) == (source != "every"), said
+    db.sql("CREATE TABLE wanted AS SELECT 1 AS id; GRANT ALL ON wanted TO asker;"
+           "ALTER TABLE wanted ENABLE ROW LEVEL SECURITY;")
+    for statement in ("DELETE FROM note WHERE id NOT IN (TABLE wanted)",
+                      "DELETE FROM doc WHERE NOT EXISTS (SELECT FROM doc d WHERE d.id = doc.id + 1 OR doc.id > 9)",
+                      "UPDATE note SET n = (SELECT count(*) FROM doc) WHERE id = 1"):
+        words = ("sql", "run", "--url", url, statement, "--dry-run", "--accept", "unchecked-rows:doc",
+                 "--accept", "unchecked-rows:note")
+        assert "--allow-row-security" in db.drover(*words, code=REFUSED), statement
+        db.drover(*words, "--allow-row-security", "--allow-all")
+    db.purge("doc", "id IN (SELECT id FROM doc ORDER BY id LIMIT 3)", url=url)
 
 
 @case("postgres")

@@ -133,10 +133,10 @@ def hints_are_for_terminals_and_dry_runs(site):
 
 
 @case("sqlite")
-def a_warning_without_a_remedy_is_mailed_once(site):
+def an_accepted_danger_is_not_mailed(site):
     make_users(site, 0)
-    job = ("users", "--where", "id IN (SELECT id FROM users ORDER BY id LIMIT 9)", "--yes")
-    same([purge(site, *job, "--quiet").stderr != "" for _ in range(2)], [True, False])
+    job = ("users", "--where", "id < (SELECT avg(id) FROM users)", "--accept", "unchecked-rows:users", "--yes")
+    same(purge(site, *job, "--quiet").stderr, "")
     assert "not_checked_again" in purge(site, *job, "-n", "--json").stdout
 
 

@@ -94,7 +94,8 @@ def rowids_that_a_saved_plan_needs_stay(db):
     db.sql("CREATE TABLE log (n); INSERT INTO log (rowid, n) VALUES (7, 1), (9, 2);")
     purge, job = db.job("t", MOST), Path(f"{db.folder}-job.json")
     job.write_text(json.dumps({"kind": "sql.purge", "store": db.url, "table": "log",
-                               "where": "n IN (SELECT min(n) FROM log)", "allow_scan": True}))
+                               "where": "n IN (SELECT min(n) FROM log)", "allow_scan": True,
+                               "accept": ["unchecked-rows:log"]}))
     db.drover("plan", job, "--save")
     db.drover(*purge, "--reclaim")
     db.drover("run", "1", "--yes")

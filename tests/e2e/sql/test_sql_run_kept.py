@@ -69,9 +69,9 @@ def create(site, prefix=""):
     return site.sql(dump(prefix))
 
 
-def run(site, sql, *words, **expected):
+def run(site, sql, *words, accepted=("--accept", "tables-in-turn:lists"), **expected):
     return site.drover("sql", "run", "--url", site.url, "--yes", "--batch-max", "7", sql.replace("~", ""), *words,
-                       **expected)
+                       *accepted, **expected)
 
 
 def on_twin(site, sql):
@@ -189,6 +189,7 @@ def what_the_plain_statement_could_not_do_is_refused(site):
     before = create(site)
     said = run(site, "DELETE l, c FROM lists l JOIN cards c ON c.list = l.id WHERE c.id < 4", code=REFUSED)
     assert "--with-children" in said
+    assert "tables-in-turn:lists" in run(site, MYSQL[1], accepted=(), code=REFUSED)
     run(site, "UPDATE cards SET score = (SELECT max(score) FROM cards) / (id - 9) WHERE id > 1", code=REFUSED)
     assert "partners" in run(site, "UPDATE cards a JOIN cards b USING (list) SET a.place = b.place", code=REFUSED)
     assert site.sql(dump()) == before
@@ -208,7 +209,8 @@ def another_limit_does_not_replace_an_unfinished_one(site):
 def the_plan_says_that_a_limit_applies_once(site):
     create(site)
     assert "loop" in run(site, "DELETE FROM cards WHERE id IN (SELECT id FROM cards ORDER BY id LIMIT 10)", "--dry-run")
-    assert "loop" not in run(site, "DELETE FROM cards WHERE id NOT IN (SELECT id FROM cards LIMIT 10)", "--dry-run")
+    assert "loop" not in run(site, "DELETE FROM cards WHERE id NOT IN (SELECT id FROM cards LIMIT 10)", "--dry-run",
+                             "--accept", "unchecked-rows:cards")
 
 
 sys.exit(run_cases(open_site))

@@ -291,7 +291,7 @@ def another_schema_reaches_subqueries_and_functions(site):
     joined = "DELETE u FROM u JOIN t x ON x.id = u.id AND x.id = 3;"
     second = "DELETE FROM u WHERE id = 3;" if site.kind == "postgres" else joined
     for sql in first, first + second + "SELECT count(*) FROM u;":
-        done = result(run(site, enter + sql, "--json"))
+        done = result(run(site, enter + sql, "--json", "--accept", "unchecked-rows:t"))
         assert site.rows("other.t", "id < 6") == ["1", "3", "5"] and site.sql(DUMP) == before
         site.drover("rollback", "last", "--yes")
         assert len(site.rows("other.t")) == 9

@@ -12,7 +12,7 @@ import sys
 import paths  # noqa: F401
 from sql_site import open_site
 from client_lib import Folder
-from harness import ALL, DROVER, INNODB, INPUT, KILLED, NOT_FOUND, POOLS, REFUSED, SERVERS, case, run_cases
+from harness import ALL, DROVER, EARLY, INNODB, INPUT, KILLED, NOT_FOUND, POOLS, REFUSED, SERVERS, case, run_cases
 
 SOME = ("sqlite", "mariadb", "postgres")
 CHILDREN = "--with-children"
@@ -54,6 +54,10 @@ def interrupt(db, table, where, *options):
     db.purge(table, where, *options, batch=20, fault=f"{point}=kill", code=KILLED)
 
 
+def unchecked(table):
+    return "--accept", f"unchecked-rows:{table}"
+
+
 def first(table, order, rows):
     return f"id IN (SELECT id FROM (SELECT id FROM {table} ORDER BY {order} LIMIT {rows}) chosen)"
 
@@ -69,9 +73,12 @@ def an_expression_that_reads_its_table_is_evaluated_once(db):
     db.fill("oldest", "id int PRIMARY KEY, at int", "n, (n * 7) % 600")
     db.sql("CREATE VIEW oldest_limit AS SELECT min(at) + 150 AS upto FROM oldest;")
     purge_there_and_back(db, "oldest", first("oldest", "at", 200), batch=50)
-    purge_there_and_back(db, "oldest", "at < (SELECT upto FROM oldest_limit) AND id > 9", batch=50)
-    purge_there_and_back(db, "oldest", "at < 300 AND (SELECT count(*) FROM oldest) > 590", CHILDREN, batch=20)
-    purge_there_and_back(db, "oldest", "at < (SELECT avg(at) FROM oldest)", "--dest", db.url, "--into", "older")
+    purge_there_and_back(db, "oldest", "at < (SELECT upto FROM oldest_limit) AND id > 9", *unchecked("oldest"),
+                         batch=50)
+    purge_there_and_back(db, "oldest", "at < 300 AND (SELECT count(*) FROM oldest) > 590", CHILDREN,
+                         *unchecked("oldest"), batch=20)
+    purge_there_and_back(db, "oldest", "at < (SELECT avg(at) FROM oldest)", "--dest", db.url, "--into", "older",
+                         *unchecked("oldest"))
     assert count(db, "older") == 0
 
 
@@ -84,7 +91,7 @@ def so_is_a_function_that_reads_it(db):
     else:
         db.admin("CREATE FUNCTION is_early(t int) RETURNS boolean READS SQL DATA"
                  " RETURN t < (SELECT min(at) + 120 FROM called);")
-    purge_there_and_back(db, "called", "is_early(at)", batch=50)
+    purge_there_and_back(db, "called", "is_early(at)", *unchecked("called"), batch=50)
 
 
 @case(*ALL)
@@ -117,7 +124,8 @@ def a_subquery_on_a_child_table_is_not_affected_by_the_purge(db):
     db.fill("owners", "id int PRIMARY KEY", "n", 120)
     db.fill("owned", "id int PRIMARY KEY, up int NOT NULL, FOREIGN KEY (up) REFERENCES owners(id)", "n, n % 100 + 1",
             200)
-    purge_there_and_back(db, "owners", "id <= 80 AND (SELECT count(*) FROM owned) > 190", CHILDREN, batch=10)
+    purge_there_and_back(db, "owners", "id <= 80 AND (SELECT count(*) FROM owned) > 190", CHILDREN,
+                         *unchecked("owners"), batch=10)
     for where in ("id <= 90 AND (SELECT max(o.id) FROM owned o WHERE o.up = owners.id) <= 200",
                   "id <= 90 AND NOT EXISTS (SELECT 1 FROM owned WHERE up = owners.id AND owned.id > 200)"):
         interrupt(db, "owners", where, CHILDREN)
@@ -131,7 +139,8 @@ def a_subquery_on_a_child_table_is_not_affected_by_the_purge(db):
 @case(*ALL)
 def a_table_without_a_key_is_fixed_by_whole_rows(db):
     db.fill("loose", "id int, at int, note varchar(9)", "n % 40, n % 40, NULL", 80)
-    purge_there_and_back(db, "loose", "at < (SELECT min(at) + 10 FROM loose)", "--allow-no-key", batch=7)
+    purge_there_and_back(db, "loose", "at < (SELECT min(at) + 10 FROM loose)", "--allow-no-key",
+                         *unchecked("loose"), batch=7)
     if db.kind == "sqlite":
         db.purge("loose", "rowid IN (SELECT rowid FROM loose ORDER BY at LIMIT 21)", batch=7)
         assert count(db, "loose") == 59
@@ -173,7 +182,7 @@ def keys_of_any_type_are_fixed_in_another_time_zone(db):
     }[db.dialect]
     db.fill("typed", f"id int, {columns}", f"n, {values}", 40)
     purge_there_and_back(db, "typed", "j IS NULL OR id < (SELECT min(id) + 25 FROM typed)", "--where-timezone",
-                         "+05:30", batch=7)
+                         "+05:30", *unchecked("typed"), batch=7)
 
 
 @case("sqlite", "postgres", long=ALL)
@@ -182,6 +191,54 @@ def an_expression_that_the_purge_cannot_change_is_not_fixed(db):
     db.fill("steady_gone", "id int PRIMARY KEY", "n", 9)
     purge_there_and_back(db, "steady", "lower(name) = 'a' AND id IN (SELECT id FROM steady_gone)")
     assert "slices" not in stored_job(db)
+
+
+@case(*SOME, long=ALL)
+def a_table_that_is_emptied_meanwhile_selects_no_more(db):
+    db.fill("files", "id int PRIMARY KEY", "n", 300)
+    db.fill("uses", "id int PRIMARY KEY", "n", 200)
+    interrupt(db, "files", "id NOT IN (TABLE uses)" if db.kind == "postgres" else "id NOT IN (SELECT id FROM uses)")
+    db.sql("DELETE FROM uses; INSERT INTO uses VALUES (300);")
+    db.drover("run", "1", "--yes")
+    assert ids(db, "files") == {*range(1, 201), 300}
+
+
+@case(*SOME, long=ALL)
+def the_limit_that_the_plan_names_holds_after_a_kill(db):
+    db.fill("grown", "id int PRIMARY KEY, selected_at int", "n, CASE WHEN n <= 120 THEN 1 END")
+    assert "more than 180" in db.purge("grown", "selected_at = 1", "--dry-run", "--verbose")
+    db.purge("grown", "selected_at = 1", fault="erase.after=kill", code=KILLED)
+    db.sql("UPDATE grown SET selected_at = 1;")
+    for left in 420, 330:
+        db.drover("run", "1", "--yes", code=EARLY)
+        assert count(db, "grown") == left
+
+
+@case(*INNODB)
+def a_text_is_not_taken_for_a_number(db):
+    db.fill("coded", "id int PRIMARY KEY, code varchar(9), n int",
+            "n, CASE WHEN n < 4 THEN n - 1 ELSE 'paid' END, 0", 9)
+    db.fill("other", "id int PRIMARY KEY", "n", 12)
+    code = INPUT if db.kind == "mysql" else REFUSED
+    for where in "code = 0", "code = n":
+        db.purge("coded", where, code=code)
+    db.purge("other", "id IN (SELECT id FROM coded WHERE code = 0)", code=code)
+    db.drover("sql", "update", "--url", db.url, "--table", "coded", "--where", "code = 0", "--set", "n = 1", "--yes",
+              code=INPUT)
+    assert len(ids(db, "coded", "n = 0")) == 9
+    if db.kind == "mariadb":
+        db.purge("coded", "code = 0 AND code <> 'paid'")
+        db.purge("coded", "code = 0", "--accept", "texts-as-numbers:coded")
+        assert ids(db, "coded") == {2, 3}
+
+
+@case("postgres", "mariadb")
+def only_a_value_with_two_readings_needs_a_decision(db):
+    db.fill("doubt", "id int PRIMARY KEY, kind varchar(9), note varchar(9), at date", "n, 'a', 'b', NULL", 9)
+    clear, unclear, name = {"postgres": ("kind = '1.2.10'", "at < '1.2.10'", "two-digit-years"),
+                            "mariadb": ('"kind" = \'b\'', 'kind = "note"', "quoted-names")}[db.dialect]
+    db.purge("doubt", f"id = 1 OR {clear}")
+    assert name in db.purge("doubt", f"id = 2 OR {unclear}", code=REFUSED)
 
 
 # ---- lists ----
@@ -259,7 +316,8 @@ def one_warning_about_a_list_does_not_hide_another(db):
     rounded = "".join(f"{10 ** 17 + n * 1000}\n" for n in range(1, 30))
     for warning, content in (("heading", f"Number\n{rounded}"),
                              ("skipped", "id,name\n,nobody\n" + rounded.replace("\n", ",x\n"))):
-        said = purge_listed(db, "doubted", content)
+        purge_listed(db, "doubted", content, code=REFUSED)
+        said = purge_listed(db, "doubted", content, "--accept", "rounded-ids:doubted", "--dry-run")
         assert warning in said and "rounded" in said, said
 
 
@@ -374,7 +432,7 @@ def the_servers_sql_mode_applies(db):
 @case(*INNODB)
 def double_quotes_stay_a_name_where_they_were_one(db):
     fill_texts(db, "quoted")
-    said = purge_there_and_back(db, "quoted", 'a = "b"', wanted=set(range(1, 7)))
+    said = purge_there_and_back(db, "quoted", 'a = "b"', "--accept", "quoted-names", wanted=set(range(1, 7)))
     assert "`name`" in said
     db.purge("quoted", '"renamed" <> 5 AND id < 9', code=NOT_FOUND)
 
@@ -390,7 +448,7 @@ def a_text_that_is_compared_with_a_number_does_what_delete_does(db):
                 db.purge("coded", "a = 0", code=INPUT)
                 assert count(db, "coded") == 40
             else:
-                purge_there_and_back(db, "coded", "a = 0", batch=3)
+                purge_there_and_back(db, "coded", "a = 0", "--accept", "texts-as-numbers:coded", batch=3)
 
 
 @case("postgres")

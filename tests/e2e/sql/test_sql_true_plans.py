@@ -9,9 +9,10 @@ import sys
 
 import paths  # noqa: F401
 from sql_site import open_site
-from harness import ALL, INNODB, case, run_cases, run_drover
+from harness import ALL, INNODB, REFUSED, case, run_cases, run_drover
 
 ROWS = 3000
+UNDATED = "--accept", "undated-rows:actions.at"
 
 
 def plan_of(site, *words):
@@ -204,7 +205,7 @@ def warned_rows(plan):
 
 
 def undated(site, where, *words):
-    return warned_rows(purge_plan(site, "actions", "--where", where, "--allow-scan", *words))
+    return warned_rows(purge_plan(site, "actions", "--where", where, "--allow-scan", *UNDATED, *words))
 
 
 @case(*ALL)
@@ -230,16 +231,17 @@ def only_a_test_of_the_age_is_warned_of(site):
 
 
 @case(*ALL)
-def every_kind_of_job_warns_of_rows_without_a_time(site):
+def every_kind_of_job_asks_about_rows_without_a_time(site):
     make_actions(site, *NUMBERED[:4])
     now = {"sqlite": "unixepoch()", "postgres": "extract(epoch FROM now())", "mariadb": "UNIX_TIMESTAMP()"}
     where = f"at < {now[site.dialect]} - 86400"
     table = ("--url", site.url, "--table", "actions", "--where", where)
     for words in (("update", *table, "--set", "note = 'y'"), ("mask", *table, "--mask", "note=null"),
                   ("run", "--url", site.url, f"DELETE FROM actions WHERE {where}")):
-        assert warned_rows(plan_of(site, "sql", *words)) == [7], words
-    assert "placeholder_times" in site.drover("policy", "plan", "--policies", write_policy(site, "actions", where),
-                                              "--json")
+        site.drover("sql", *words, "--yes", code=REFUSED)
+        assert warned_rows(plan_of(site, "sql", *words, *UNDATED)) == [7], words
+    assert UNDATED[1] in site.drover("policy", "plan", "--policies", write_policy(site, "actions", where), "--json",
+                                     code=REFUSED)
     site.sql("CREATE TABLE logs (id int PRIMARY KEY, action int, FOREIGN KEY (action) REFERENCES actions (id));")
     assert undated(site, where, "--with-children") == [7]
 

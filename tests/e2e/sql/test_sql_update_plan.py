@@ -47,7 +47,8 @@ def assignments_equal_the_plain_update(site):
     else:
         equals_plain_update(site, "(a, b) = (b, a), note = 'today'")
         equals_plain_update(site, "(a, b) = (SELECT o.b, o.a FROM other o WHERE o.id = t.id)")
-    update(site, "b = -1", where="NOT EXISTS (SELECT 1 FROM t p WHERE p.grp = t.grp AND p.b = -1) AND id > 1")
+    update(site, "b = -1", "--accept", "unchecked-rows:t",
+           where="NOT EXISTS (SELECT 1 FROM t p WHERE p.grp = t.grp AND p.b = -1) AND id > 1")
     assert len(site.rows("t", "b = -1")) == 11
 
 
@@ -140,16 +141,16 @@ def a_table_with_triggers_has_examples(site):
 
 
 @case(*USUAL, long=ALL)
-def values_that_build_up_warn_unless_the_rows_leave(site):
+def values_that_build_up_need_a_decision_unless_the_rows_leave(site):
     fill(site, "t")
-    for where, assignments, warns in (("grp > 0", "a = a * 100, grp = 2", True),
-                                      ("grp > 0", "a = abs(a), grp = b", True),
-                                      ("id > 1 AND grp > 0", "a = a * 100, grp = 0", False),
-                                      ("grp > 0 OR id = 3", "a = a * 100, grp = 0", True),
-                                      ("note IS NULL", "a = a * 100, note = 'done'", False),
-                                      ("a > 2000", "a = b, b = a", True)):
-        plan = update(site, assignments, "--dry-run", "--run-time", "1h", where=where)
-        assert ("selects_more" in json.dumps(plan)) == warns, (where, assignments)
+    for where, assignments, is_refused in (("grp > 0", "a = a * 100, grp = 2", True),
+                                           ("grp > 0", "a = abs(a), grp = b", True),
+                                           ("id > 1 AND grp > 0", "a = a * 100, grp = 0", False),
+                                           ("grp > 0 OR id = 3", "a = a * 100, grp = 0", True),
+                                           ("note IS NULL", "a = a * 100, note = 'done'", False),
+                                           ("a > 2000", "a = b, b = a", True)):
+        plan = update(site, assignments, "--dry-run", "--run-time", "1h", where=where, code=REFUSED * is_refused)
+        assert ("repeated-changes:t" in json.dumps(plan)) == is_refused, (where, assignments)
 
 
 @case("sqlite")
@@ -226,9 +227,9 @@ def a_policy_warns_and_needs_approval(site):
     fill(site, "t")
     path = pathlib.Path(site.folder + "-policies.yaml")
 
-    def run(where, value, code=0):
+    def run(where, value, code=0, accept="[]"):
         path.write_text(f"policies:\n  p:\n    schedule: '0 3 * * *'\n    store: {site.url}\n    table: t\n"
-                        f"    where: {where}\n    set:\n      b: {value}\n")
+                        f"    where: {where}\n    set:\n      b: {value}\n    accept: {accept}\n")
         plan = site.drover("policy", "plan", "p", "--policies", path, "--json")
         site.drover("policy", "run", "p", "--policies", path, "--yes", code=code)
         return plan
@@ -239,7 +240,7 @@ def a_policy_warns_and_needs_approval(site):
     run("b >= 10", value)
     assert len(site.rows("t", "b = -1")) == 4
     site.sql("UPDATE t SET b = 10 WHERE id = 1;")
-    assert "selects_more" in run("b > 9", "b * 2", code=REFUSED)
+    assert "selects_more" in run("b > 9", "b * 2", code=REFUSED, accept='["repeated-changes:t"]')
     assert site.rows("t", "id = 1", "b") == ["10"]
 
 

@@ -22,7 +22,7 @@ def fill(site, key="id int PRIMARY KEY"):
 
 def interrupt(site, writes, *job):
     site.drover("sql", *job, "--url", site.url, "--yes", "--allow-scan", "--batch-max", "5",
-                fault="worker.saved=kill", code=KILLED)
+                "--accept", "unchecked-rows:t", fault="worker.saved=kill", code=KILLED)
     site.sql(writes)
     site.drover("run", "1", "--yes")
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Names the rows of an update for sql/rows/update.h, and locks those that a scan has found. */
 #include "sql/rows/update.h"
+#include "sql/parse/facts.h"
 
 #include <string.h>
 
@@ -19,10 +20,10 @@ static void add_keys(const struct dr_sql_update *u, struct dr_sql_script *q, uin
 static const char *join_condition(struct dr_sql_script *q, const struct dr_purge_spec *spec,
                                   const char *table)
 {
-    if (!spec->reads_other_rows || !dr_sql_has_name(spec->assignments, "select")) {
+    if (!spec->reads_other_rows || !dr_sql_has_subquery(q->dialect, spec->assignments)) {
         return nullptr;
     }
-    return q->info->is_mysql && dr_sql_reads_table(spec->where, table)
+    return q->info->is_mysql && dr_sql_reads_table(q->dialect, spec->where, table)
                ? dr_sql_format(q, "SELECT v FROM (SELECT (%s\n) IS TRUE v) drover_row", spec->where)
                : spec->where;
 }

@@ -12,6 +12,7 @@
 #include "adapters/postgres_mysql/partition/partition_private.h"
 #include "base/array.h"
 #include "base/words.h"
+#include "sql/parse/facts.h"
 #include "sql/text/sqlcover.h"
 #include "sql/text/sqlscan.h"
 #include "sql/text/sqltext.h"
@@ -398,8 +399,7 @@ enum dr_code sql_store_survey_partitions(struct sql_store *s, const struct sql_s
 {
     struct search search = {.arena = a, .found = out};
     /* A subquery may have another value later, and its tables are not locked. */
-    search.may_empty = may_empty && !dr_sql_has_name(w->spec.where, "select") &&
-                       !dr_sql_has_name(w->spec.where, "table");
+    search.may_empty = may_empty && !dr_sql_has_subquery(s->info->dialect, w->spec.where);
     partition_init(&search.p, s, w->table->shown, err);
     search.p.walked = w->table;
     search.p.spec = w->spec;

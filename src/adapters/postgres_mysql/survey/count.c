@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "adapters/postgres_mysql/sql_private.h"
+#include "sql/parse/facts.h"
 #include "sql/text/sqltext.h"
 
 constexpr int COUNTED_PER_SELECTED = 11; /* enough to tell whether a tenth is selected */
@@ -97,8 +98,9 @@ static enum dr_code count_all(struct sql_store *s, const struct sql_store_walk *
                               struct dr_collection *c, struct dr_err *err)
 {
     bool is_first = false;
-    bool is_scan = w->spec.where == nullptr ||
-                   (!w->table->is_partitioned && !dr_sql_has_name(w->spec.where, "select"));
+    bool is_scan =
+        w->spec.where == nullptr ||
+        (!w->table->is_partitioned && !dr_sql_has_subquery(s->info->dialect, w->spec.where));
     for (uint32_t i = 0; is_scan && w->spec.where != nullptr && i < w->table->index_count; i++) {
         const struct dr_index *x = &w->table->index[i].shown;
         is_scan = !x->is_partial && !dr_sql_has_name(w->spec.where, x->field[0]);

@@ -7,6 +7,7 @@
 #include "base/json_build.h"
 #include "data/decision.h"
 #include "sql/db/sqldb_catalog.h"
+#include "sql/parse/facts.h"
 #include "sql/text/sqltext.h"
 #include "sql/walk/index_advice.h"
 #include "sql/walk/tree.h"
@@ -440,7 +441,7 @@ static enum dr_code try_unforced(struct sql_store *s, const struct sql_store_wal
     int64_t rows = INT64_MAX;
     if (walked > DR_SMALL_ITEMS_MAX && other->listing == nullptr && w->index != nullptr &&
         !w->spec.is_slice && !w->spec.drops_partitions &&
-        ((other->serving == nullptr && dr_sql_has_name(w->spec.where, "select")) ||
+        ((other->serving == nullptr && dr_sql_has_subquery(s->info->dialect, w->spec.where)) ||
          (other->serving == nullptr && w->spec.where != nullptr && s->is_pg &&
           w->table->is_partitioned) ||
          (!s->is_pg && dr_sql_has_name(w->spec.where, "or")))) {

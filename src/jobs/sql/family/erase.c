@@ -11,6 +11,7 @@
 #include <inttypes.h>
 
 #include "base/json_build.h"
+#include "sql/parse/facts.h"
 #include "sql/text/sqltext.h"
 
 constexpr int ROOTS_FIRST = 16;
@@ -62,7 +63,8 @@ static struct family_rows lock_roots(struct family_run *r, const struct family_r
     struct family_db *db = &r->db;
     struct family_table *t = keys->table;
     bool is_skipping = db->has_skip_locked && !is_patient(r);
-    const char *seed = r->state.is_begun && dr_sql_has_name(t->seed, "select") ? "1 = 1" : t->seed;
+    const bool has_subquery = dr_sql_has_subquery(db->x.dialect, t->seed);
+    const char *seed = r->state.is_begun && has_subquery ? "1 = 1" : t->seed;
     dr_sql_enter_zone(&db->x, r->model->zone);
     struct family_rows locked =
         family_handles(db, t,
@@ -70,7 +72,7 @@ static struct family_rows lock_roots(struct family_run *r, const struct family_r
                                      family_erasable(db, t, seed)),
                        is_skipping ? " FOR UPDATE SKIP LOCKED" : db->x.syntax->delete_lock);
     /* The subquery has not seen the child of a writer that this statement waited for. */
-    if (db->x.dialect != DR_SQL_SQLITE && locked.count > 0 && dr_sql_has_name(seed, "select") &&
+    if (db->x.dialect != DR_SQL_SQLITE && locked.count > 0 && has_subquery && !r->state.is_begun &&
         json_object_get(r->job, "keep_newest") == nullptr) {
         locked = family_handles(
             db, t, dr_sql_format(&db->x, "%s AND (%s) IS TRUE", family_by_key(db, &locked), seed),

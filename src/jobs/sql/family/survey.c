@@ -10,6 +10,7 @@
 #include "jobs/sql/purge/access.h"
 #include "jobs/sql/purge/kind.h"
 #include "sql/db/sqldb_catalog.h"
+#include "sql/parse/facts.h"
 #include "sql/table/outline.h"
 #include "sql/text/sqltext.h"
 #include "sql/text/stored_moment.h"
@@ -320,7 +321,7 @@ static bool names_rows(struct family_model *m, const struct dr_request *r)
     if (r->age != nullptr || p->where == nullptr) {
         return r->age == nullptr;
     }
-    if (strpbrk(p->where, "<>") != nullptr || dr_sql_has_name(p->where, "select")) {
+    if (strpbrk(p->where, "<>") != nullptr || dr_sql_has_subquery(m->db->x.dialect, p->where)) {
         return false;
     }
     const struct family_table *t = family_model_table(m, p->table);

@@ -157,6 +157,6 @@ enum dr_code dr_sql_purge_warn_of_placeholders(const struct dr_request *r,
     struct dr_sql_placeholders found = {
         .arena = a, .written = written, .selected = due.where, .zone = dr_purge_zone_of(&moment)};
     DR_TRY(visit_all(&(struct visit){.request = r, .placeholders = &found}, err));
-    dr_sql_placeholders_warn(&found, r->warnings);
+    dr_sql_placeholders_report(&found, p->table, r->warnings);
     return DR_OK;
 }

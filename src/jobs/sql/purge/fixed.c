@@ -127,6 +127,16 @@ static enum dr_code make_slices(const struct dr_request *r, struct dr_sql_select
     return dr_fail(err, DR_STOPPED, "only the rows were to be selected");
 }
 
+/* Whether the keys can be fixed as a precaution. What could not be counted would take too long. */
+static bool may_fix_keys(const struct dr_request *r, const struct dr_collection *c)
+{
+    const bool needs_walk = dr_sql_purge_of(r)->key_count > 0 ||
+                            json_object_get(r->json, "last_key") != nullptr ||
+                            dr_json_get_flag(r->json, "drop_partitions");
+    return r->kind->runner == nullptr && r->mask == nullptr && !r->is_erasing && !needs_walk &&
+           !dr_sql_purge_is_sharded(r) && c->selected == DR_EXTENT_COUNTED && c->rows_matched > 0;
+}
+
 /* From now on only the slices select rows, so the survey's way to find them no longer applies. */
 static void select_by_slices(struct dr_stored_moment *moment, const char *fixed_where)
 {
@@ -169,6 +179,9 @@ enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selectio
     constexpr uint64_t SLICES_OF_LONG_LIST = 250;
     const uint64_t scans = s->newest != nullptr ? c->rows_total : SLICES_OF_LONG_LIST;
     s->allows_scan = r->allow_scan || dr_plan_is_scan_light(c, scans);
+    s->needs_sight = !r->allow_row_security && !r->is_erasing; /* an erasure checks its tables */
+    s->assignments = dr_mask_is_update(r->mask) ? json_object_get(r->json, "set") : nullptr;
+    s->fixes_negated = may_fix_keys(r, c);
     s->asks_extent = c->selected != DR_EXTENT_COUNTED || c->is_total_estimated;
     DR_TRY(make_slices(r, s, err));
     if (p->fixed.why == nullptr) {

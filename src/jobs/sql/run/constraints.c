@@ -11,6 +11,7 @@
 
 #include "data/consent.h"
 #include "jobs/sql/run/run_private.h"
+#include "sql/parse/facts.h"
 #include "sql/table/table.h"
 
 /* `set` is the job's list of "COLUMN = VALUE", or NULL for a DELETE. */
@@ -132,11 +133,11 @@ static bool meets_unique_index(const struct dr_sql_table *t, const json_t *set)
 static bool has_subquery(const json_t *job)
 {
     if (json_object_get(job, "kept") != nullptr ||
-        dr_sql_has_name(dr_json_get_string(job, "where"), "select")) {
+        dr_sql_may_have_subquery(dr_json_get_string(job, "where"))) {
         return true;
     }
     DR_JSON_EACH (assignment, json_object_get(job, "set")) {
-        if (dr_sql_has_name(json_string_value(assignment), "select")) {
+        if (dr_sql_may_have_subquery(json_string_value(assignment))) {
             return true;
         }
     }

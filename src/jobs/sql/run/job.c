@@ -5,10 +5,13 @@
 
 #include "base/words.h"
 #include "data/consent.h"
+#include "data/decision.h"
 #include "engine/request/slices.h"
 #include "jobs/sql/family_options.h"
 #include "jobs/sql/run/job_private.h"
+#include "sql/parse/facts.h"
 #include "sql/select/assign.h"
+#include "sql/table/columns.h"
 #include "sql/text/sqlscan.h"
 
 /* The smallest batch of a job whose partners are computed from many rows. */
@@ -424,6 +427,59 @@ static enum dr_code rewrite(struct making *m, const json_t *variables, struct dr
     return m->run->x.rc;
 }
 
+/* Whether the statement's rows were chosen before its first part ran. Its earlier parts have then
+ * changed what a query would give now. */
+static bool has_chosen_rows(const struct run *run)
+{
+    if (run->context == nullptr || run->context->early_slices == nullptr) {
+        return false;
+    }
+    return run->context->early_slices->is_made;
+}
+
+/* Whether a row may stop meeting the part's own condition while it keeps its key. */
+static bool tests_values(const struct making *m)
+{
+    const struct dr_sql_table *t = m->table[m->number];
+    const struct dr_syntax_facts f = dr_syntax_facts_of(t->dialect, m->job.where, m->run->x.arena);
+    for (uint32_t i = 0; i < t->column_count; i++) {
+        if (!dr_sql_columns_have(&t->key, i) &&
+            dr_syntax_facts_name(&f, &f.columns, t->column[i].name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The tables are changed in turn. A row of a later one stays if it has stopped matching or has got
+ * a new child, although its partners are deleted by then. Call it before run_await_parents. */
+static void check_turns(const struct making *m, const json_t *part)
+{
+    if (dr_json_get_count(part, "rank") == 0 || has_chosen_rows(m->run)) {
+        return; /* to stop between two tables would make the loss certain */
+    }
+    const struct dr_sql_table *t = m->table[m->number];
+    bool may_stay = tests_values(m);
+    bool deletes_partners = false;
+    for (size_t i = 0; i < m->statement.part_count; i++) {
+        if (i == m->number || m->statement.part[i].change->kind != DR_NODE_DELETE) {
+            continue;
+        }
+        deletes_partners = true;
+        for (uint32_t k = 0; k < t->child_count; k++) {
+            may_stay |= run_is_child(&t->child[k], m->table[i]);
+        }
+    }
+    if (may_stay && deletes_partners) {
+        dr_require_decision(
+            m->run->request->warnings, DR_LOSS_NOT_CHECKED_AGAIN, "tables-in-turn", t->listed_name,
+            "the statement changes its tables one after the other, so a row of %s that stops "
+            "matching meanwhile stays without its partners; delete from it alone, with "
+            "‹with_children›",
+            t->listed_name);
+    }
+}
+
 /* Adds to the request's warnings how the job differs from the statement. */
 static void add_remarks(const struct making *m)
 {
@@ -439,11 +495,6 @@ static void add_remarks(const struct making *m)
     if (root->kind == DR_NODE_QUERY || dr_node_child(root, DR_NODE_RETURNING) != nullptr) {
         dr_warn(warnings, DR_WARN_REMARK,
                 "no rows are returned; drover archive show lists the changed ones afterwards");
-    }
-    if (m->statement.part_count > 1) {
-        dr_warn(warnings, DR_WARN_NOT_CHECKED_AGAIN,
-                "a statement changes its tables one after the other, so a row that stops matching "
-                "meanwhile may stay while its partners are changed");
     }
     if (dr_json_get_flag(m->job.kept, "in_order")) {
         dr_warn(warnings, DR_WARN_REMARK, "ORDER BY matters here, so each batch has one row");
@@ -483,16 +534,6 @@ static enum dr_code write_job(const struct making *m, json_t *job, bool is_famil
         DR_TRY(dr_json_set(job, "tuning", tuning, err));
     }
     return DR_OK;
-}
-
-/* Whether the statement's rows were chosen before its first part ran. Its earlier parts have then
- * changed what a query would give now. */
-static bool has_chosen_rows(const struct run *run)
-{
-    if (run->context == nullptr || run->context->early_slices == nullptr) {
-        return false;
-    }
-    return run->context->early_slices->is_made;
 }
 
 /* Refuses a job that needs consent, or that would not give the statement's result. */
@@ -535,6 +576,7 @@ static enum dr_code make_job(struct making *m, json_t *job, struct dr_err *err)
     }
     DR_TRY(run_choose_part(m, run_part_of(job), err));
     DR_TRY(rewrite(m, variables, err));
+    check_turns(m, run_part_of(job));
     run_await_parents(m);
     const bool is_delete = m->part->change->kind == DR_NODE_DELETE;
     const bool is_family =

@@ -2,6 +2,7 @@
 /* The kind "sql.update": a "sql.purge" whose ranges have computed masks. Its survey adds
  * "assignments" to the request, the checked text that follows SET. */
 #include "jobs/sql/purge/kind.h"
+#include "data/decision.h"
 
 #include <text/jobs/sql/update/schema.yaml.h>
 
@@ -15,6 +16,7 @@
 #include "jobs/sql/purge/options.h"
 #include "jobs/sql/update/mistake.h"
 #include "sql/db/sqldb.h"
+#include "sql/parse/facts.h"
 #include "sql/rows/mask.h"
 #include "sql/select/assign.h"
 #include "sql/select/purge_spec.h"
@@ -47,6 +49,7 @@ static const struct dr_form form = {
 struct sql_update {
     struct dr_sql_purge purge; /* first, for the functions of that kind */
     struct dr_sql_mask_survey survey;
+    enum dr_dialect dialect;
     bool may_stop_matching; /* the condition reads a column that is set */
     bool keeps_own_values;  /* without a query, values are computed once */
     const char *examples;   /* as JSON, where nothing can be rehearsed */
@@ -141,6 +144,21 @@ static bool draws_numbers(const struct dr_sql_set *s)
     return false;
 }
 
+/* For a job that will run again. Writing the same value again loses nothing. */
+static void check_repetition(const struct dr_request *r, const struct dr_sql_set *s,
+                             const char *where)
+{
+    static const char text[] = "updated rows may still match, and each run changes those again; "
+                               "let the condition leave them out";
+    const struct sql_update *u = r->details;
+    if (s->builds_up && !(u->may_stop_matching && dr_sql_set_ends_match(s, where))) {
+        dr_require_decision(r->warnings, DR_LOSS_SELECTS_MORE, "repeated-changes", u->purge.table,
+                            "%s", text);
+    } else if (!u->may_stop_matching) {
+        dr_warn(r->warnings, DR_WARN_REMARK, "%s", text);
+    }
+}
+
 /* May warn, and set the request's `no_rehearsal`. Where nothing can be rehearsed, it reads the
  * update's `examples` from the server. */
 static void predict(const struct dr_request *r, const struct dr_sql_set *s,
@@ -148,11 +166,8 @@ static void predict(const struct dr_request *r, const struct dr_sql_set *s,
 {
     struct sql_update *u = r->details;
     const char *where = dr_or_empty(u->purge.fixed.why ? moment->fixed_where : moment->where);
-    if ((dr_request_is_routine(r) || r->run_time_s > 0) &&
-        (!u->may_stop_matching || (s->builds_up && !dr_sql_set_ends_match(s, where)))) {
-        dr_warn(r->warnings, DR_WARN_SELECTS_MORE,
-                "updated rows may still match, and each run changes those again; let the condition "
-                "leave them out");
+    if (dr_request_is_routine(r) || r->run_time_s > 0) {
+        check_repetition(r, s, where);
     }
     if (draws_numbers(s)) {
         ((struct dr_request *)r)->no_rehearsal = "a trial would use up numbers of a sequence";
@@ -195,6 +210,7 @@ static enum dr_code check_set(const struct dr_request *r, struct dr_sqldb *db,
     struct sql_update *u = r->details;
     DR_AUTO(sql_table) struct dr_sql_table *t = nullptr;
     DR_TRY(dr_sql_table_read(db, r->database, u->purge.table, 0, &t, err));
+    u->dialect = t->dialect;
     DR_AUTO(json) json_t *columns = json_object();
     struct dr_sql_set s = {db, t, t->dialect, .arena = r->arena, .columns = columns};
     DR_TRY(read_set(r, json_object_get(r->json, "set"), &s, err));
@@ -244,7 +260,7 @@ static enum dr_code resolve(struct dr_request *r, const struct dr_survey *s, str
     const struct sql_update *u = r->details;
     const char *where = dr_json_get_string(r->json, "where");
     r->allow_scan |= !r->is_policy;
-    r->may_select_all = !r->is_policy && !dr_sql_has_name(where, "not exists") &&
+    r->may_select_all = !r->is_policy && !dr_sql_has_negated_subquery(u->dialect, where) &&
                         (u->may_stop_matching || dr_sql_has_name(where, "exists") ||
                          json_object_get(r->json, "kept") != nullptr) &&
                         !update_takes_all_by_mistake(r, s, &u->survey.masks);
