@@ -136,7 +136,8 @@ def a_requested_id_is_followed_without_its_row_unless_that_was_anothers(site):
     older = purge(shop, "notes", 1)
     purge(shop, "users", 3)
     erase(shop, "id=3", "email=dan@x")
-    erase(shop, "id=8", "email=cy@x")
+    shop.vault.run("subject", "erase", "--map", shop.map, "id=8", "email=cy@x", "--yes", code=REFUSED)
+    erase(shop, "id=8", "email=cy@x", "--accept", "partial-match")
     erase(shop, "id=9")
     assert roll_back(shop, older) == [1] and ids(shop, "notes") == [3, 4]
 
@@ -409,7 +410,7 @@ def a_row_that_went_with_the_person_comes_back_without_its_mention(site):
             CREATE TABLE edits (id INTEGER PRIMARY KEY, editor INT REFERENCES users);
             CREATE TABLE lines (id INTEGER PRIMARY KEY, edit INT NOT NULL REFERENCES edits);
             INSERT INTO edits VALUES (1, 3), (2, 1); INSERT INTO lines VALUES (1, 1), (2, 2);""")
-        op = purge(shop, "users", 3)
+        op = shop.purge("users", "id = 3", "--with-children", "--accept", "deleted-children:edits.editor")
         erase(shop, "email=ann@x")
         shop.json(command[0], op, *command[1:], "--yes")
         assert ids_of(shop, "users", "orders", "edits", "lines") == [[1, 2], [1, 2], back, back]
@@ -672,7 +673,8 @@ def an_erasure_does_not_withhold_the_former_owner_of_the_id(site):
     shop = open_shop(site, identities=["id"])
     first = erase(shop, "id=3")
     shop.db.sql(DAN)
-    erase_finally(shop, "id=3")
+    shop.vault.run("subject", "erase", "--map", shop.map, "id=3", "--yes", code=REFUSED)
+    erase_finally(shop, "id=3", "--accept", "reused-id")
     assert roll_back(shop, first) == [0] and ids(shop, "orders") == [1, 2, 3]
 
 
@@ -731,7 +733,7 @@ def the_first_erasure_does_not_bring_back_whom_the_second_has_made_final(site):
 def a_repeated_id_spares_its_next_owner_but_not_the_person(site):
     shop = open_shop(site)
     erase(shop, "id=3")
-    for again in lambda: shop.replay()["id"], lambda: erase(shop, "id=3"):
+    for again in lambda: shop.replay()["id"], lambda: erase(shop, "id=3", "--accept", "reused-id"):
         shop.db.sql("INSERT INTO users VALUES (3, 'ann@x');")
         assert shop.certificate(again())["people"] == 1
     shop.db.sql(DAN)

@@ -15,6 +15,7 @@ from sim_subject import Subject
 
 SMALL_BATCHES = ("--batch-min", "1", "--batch-max", "2")
 CONSENT = ("--allow-scan", "--allow-triggers")
+SAME_PERSON = ("--accept", "reused-id", "--accept", "partial-match")  # people come back, and change their addresses
 POSTS_GO = "deleted-children:posts.person_id"
 VARIABLE = "<one>"  # in a file. Each dialect has its own way to set it and to use it; SQLite has none.
 VARIABLES = {"postgres": ("\\set one 1\n", ":one"), "mariadb": ("SET @one = 1;\n", "@one"), "sqlite": ("", "1")}
@@ -324,7 +325,7 @@ class Erasure(Job):
     def words(self):
         identities = [f"email={self.email()}", *[f"person_id={self.person}"] * self.has_id]
         options = ["--require-verified"] * self.requires_verified
-        return "subject", "erase", *identities, *options, *SMALL_BATCHES, "--yes"
+        return "subject", "erase", *identities, *options, *SAME_PERSON, *SMALL_BATCHES, "--yes"
 
     def is_twin_of(self, other):
         return isinstance(other, Erasure) and self.person in [each.person for each in other.subjects({})]
