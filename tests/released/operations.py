@@ -139,6 +139,14 @@ def play_history(drover, store, case, op):
             drover.run(verb, op, "--yes")
 
 
+def decide_what_the_plan_warned_of(drover, name, op):
+    """Up to 0.6.0, a plan only warned of these. Such an operation now waits for a person."""
+    for code in set(re.findall(r'"code":"(placeholder_times|not_checked_again)"', snapshot.path_of(name).read_text())):
+        command = f"quarantine retry {op} --accept {code}"
+        drover.run("run", op, "--yes", code=BLOCKED, mentions=f"drover {command}")
+        drover.run(*command.split())
+
+
 def finish(drover, store, case, op):
     with outage(drover, store, case):
         drover.run("run", write_job(drover, store, case.then, named_stores(store, case)) if case.then else op, "--yes")
@@ -234,6 +242,7 @@ def check(new_drover, store, name, case):
         if "wait" in future:
             run_into_hold(drover, op)
         if "run" in future:
+            decide_what_the_plan_warned_of(drover, name, op)
             finish(drover, store, case, op)
             same("data after finishing", look(drover, store, case), expected["after"])
             same_or_more("finished", progress(drover, op), expected["finished"])

@@ -5,6 +5,7 @@
 #include "engine/job/supersede.h"
 
 #include "engine/job/recount.h"
+#include "engine/job/undecided.h"
 #include "engine/worker/worker_private.h"
 
 /* an operation that has done nothing here for so long is not running */
@@ -40,6 +41,7 @@ enum dr_code dr_worker_check_superseded(struct worker *w, const struct dr_lease 
         DR_TRY(dr_queue_op(q, op.parent_id, &op, err));
     }
     DR_TRY(dr_supersede_check(q, &op, p->started_at, err));
+    DR_TRY(dr_undecided_check_stored(q, op.id, err));
     dr_control_note_active(p->control, l->op_id, true);
     return DR_OK;
 }

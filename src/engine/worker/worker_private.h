@@ -444,7 +444,7 @@ void dr_continuity_end(struct worker *w, enum dr_code outcome); /* after every l
 
 /* supersede.c. DR_STOPPED if another operation has done the work of the step's. It then stops the
  * operation, or its parent. After a break it first recounts the interrupted operations on the store
- * (dr_recount_before), also for an undo. */
+ * (dr_recount_before), also for an undo. DR_REFUSED if its plan lacks a decision. */
 DR_MUST enum dr_code dr_worker_check_superseded(struct worker *w, const struct dr_lease *l,
                                                 struct dr_err *err);
 /* After every lease. Notes in memory that a step is done, or that a break has begun. */
