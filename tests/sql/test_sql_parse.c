@@ -268,19 +268,20 @@ static void test_subqueries_are_found_in_the_tree(void **state)
         unsigned subqueries, negated;
         bool reads_keep;
     } rows[] = {
-        {DR_SQL_POSTGRES, "selected_at < 5 AND \"select\" = 'select' AND t.table = keep", 0, 0},
-        {DR_SQL_POSTGRES, "position('a' IN keep) = 1 AND id IN (VALUES (1))", 0, 0},
-        {DR_SQL_MARIADB, "`select` = 1 /* (SELECT 1 FROM keep) */", 0, 0},
+        {DR_SQL_POSTGRES, "selected_at < 5 AND \"select\" = 'select' AND t.table = keep", 0, 0,
+         false},
+        {DR_SQL_POSTGRES, "position('a' IN keep) = 1 AND id IN (VALUES (1))", 0, 0, false},
+        {DR_SQL_MARIADB, "`select` = 1 /* (SELECT 1 FROM keep) */", 0, 0, false},
         {DR_SQL_POSTGRES, "id NOT IN (TABLE keep)", 1, 1, true},
         {DR_SQL_SQLITE, "id NOT IN main.keep", 1, 1, true},
         {DR_SQL_POSTGRES, "\"it's\" NOT IN (SELECT up FROM app.\"keep\")", 1, 1, true},
-        {DR_SQL_POSTGRES, "EXISTS (SELECT 'keep' FROM keeps keep WHERE id = keep.id)", 1, 0},
+        {DR_SQL_POSTGRES, "EXISTS (SELECT 'keep' FROM keeps keep WHERE id = keep.id)", 1, 0, false},
         {DR_SQL_POSTGRES, "a IS NOT NULL AND id IN (SELECT id FROM keep)", 1, 0, true},
         {DR_SQL_POSTGRES, "NOT (a = 1 OR EXISTS (SELECT FROM keep))", 1, 1, true},
         {DR_SQL_POSTGRES, "id <> ALL (SELECT id FROM keep)", 1, 1, true},
         {DR_SQL_MARIADB, "(SELECT count(*) FROM keep WHERE up = t.id) = 0", 1, 1, true},
         {DR_SQL_SQLITE, "id IN (SELECT id FROM t EXCEPT SELECT id FROM keep)", 2, 1, true},
-        {DR_SQL_SQLITE, "id IN (WITH keep AS (SELECT 1) SELECT * FROM keep)", 2, 0},
+        {DR_SQL_SQLITE, "id IN (WITH keep AS (SELECT 1) SELECT * FROM keep)", 2, 0, false},
         {DR_SQL_POSTGRES, "a = (SELECT 1 FROM keep), b = 2", 1, 0, true},
         {DR_SQL_POSTGRES, "id IN ((SELECT id FROM keep)", 1, 1, true},
     };

@@ -78,7 +78,7 @@ def seconds_between(text, moment):
 
 
 def check(site, column_type, old, kept, oldest=None, **more):
-    more = {key: value for key, value in ({"timezone": "UTC"} | more).items() if value}
+    more = {key: value for key, value in ({"timezone": "UTC"} | more).items() if value is not None}
     create(site, f"at {column_type}", [(value,) for value in (*old, *kept)])
     if oldest:
         summary = plan(site, older_than=older(**more))
