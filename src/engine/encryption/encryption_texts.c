@@ -10,6 +10,7 @@
 #include "base/str.h"
 #include "base/words.h"
 #include "engine/encryption/encryption_private.h"
+#include "engine/plan/overrun.h"
 #include "engine/queue/erasures.h"
 
 static const char error_prefix[] = "sealed:";
@@ -65,9 +66,9 @@ enum dr_code encryption_seal_request(const struct dr_cipher_key *key, const char
 
 /* What stays readable of a private operation's job and summary, for those without the key. */
 static const char *const public_keys[] = {
-    "kind",         "target",    "store",        "database",   "table",          "collection",
-    "tuning",       "steps",     "irreversible", "estimated",  "estimate_known", "total",
-    "archive_days", "no_return", "held",         "nothing_due"};
+    "kind",         "target",    "store",        "database",    "table",          "collection",
+    "tuning",       "steps",     "irreversible", "estimated",   "estimate_known", "total",
+    "archive_days", "no_return", "held",         "nothing_due", DR_OVERRUN_KEY};
 
 enum dr_code dr_encryption_hash(struct dr_queue *q, const char *text,
                                 char out[DR_ENCRYPTION_HASH_BYTES], struct dr_err *err)

@@ -432,8 +432,8 @@ def the_servers_sql_mode_applies(db):
 @case(*INNODB)
 def double_quotes_stay_a_name_where_they_were_one(db):
     fill_texts(db, "quoted")
-    said = purge_there_and_back(db, "quoted", 'a = "b"', "--accept", "quoted-names", wanted=set(range(1, 7)))
-    assert "`name`" in said
+    assert "`name`" in db.purge("quoted", 'a = "b"', code=REFUSED)
+    purge_there_and_back(db, "quoted", 'a = "b"', "--accept", "quoted-names", wanted=set(range(1, 7)))
     db.purge("quoted", '"renamed" <> 5 AND id < 9', code=NOT_FOUND)
 
 

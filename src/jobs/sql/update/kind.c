@@ -151,9 +151,13 @@ static void check_repetition(const struct dr_request *r, const struct dr_sql_set
     static const char text[] = "updated rows may still match, and each run changes those again; "
                                "let the condition leave them out";
     const struct sql_update *u = r->details;
-    if (s->builds_up && !(u->may_stop_matching && dr_sql_set_ends_match(s, where))) {
+    const bool builds_up =
+        s->builds_up && !(u->may_stop_matching && dr_sql_set_ends_match(s, where));
+    if (builds_up && (r->is_policy || r->run_time_s > 0)) {
         dr_require_decision(r->warnings, DR_LOSS_SELECTS_MORE, "repeated-changes", u->purge.table,
                             "%s", text);
+    } else if (builds_up) { /* a person has given the same command again */
+        dr_warn(r->warnings, DR_WARN_AFFECTS_APPLICATION, "%s", text);
     } else if (!u->may_stop_matching) {
         dr_warn(r->warnings, DR_WARN_REMARK, "%s", text);
     }
