@@ -115,8 +115,8 @@ def totals_agree_with_the_database(db):
         run(db, "restore", 1, chosen, "-y")
     run(db, "restore", 2, "id=4", "--into", "copy", "-y")
     db.sql("INSERT INTO logs VALUES (11, 'new'); INSERT INTO users VALUES (4, 'new')")
-    run(db, "rollback", 3, "-y")
-    run(db, "rollback", 4, "-y")
+    run(db, "rollback", 3, "-y", code=BLOCKED)
+    run(db, "rollback", 4, "-y", code=BLOCKED)
     db.sql("DELETE FROM logs WHERE id = 11; DELETE FROM users WHERE id = 4")
     with serving("--data", db.data) as daemon:
         history = ask_json(daemon.port, "/history?since=1h")

@@ -8,7 +8,7 @@ import sys
 
 import paths  # noqa: F401
 from fake_clock import preload
-from harness import KILLED, case, run_cases, run_drover, same, serving
+from harness import BLOCKED, KILLED, case, run_cases, run_drover, same, serving
 from sql_site import Site
 
 
@@ -56,7 +56,7 @@ def a_repeated_rollback_keeps_what_is_back(site):
     site.drover(*site.job("purge", "posts", "id < 5"))
     site.drover("rollback", 1, "--yes")
     site.sql("UPDATE posts SET editor = 2 WHERE id = 1;")
-    site.drover("rollback", 1, "--yes")
+    site.drover("rollback", 1, "--yes", code=BLOCKED)
     same(site.totals(), {"posts": (4, 4)})
 
 
@@ -64,7 +64,7 @@ def a_repeated_rollback_keeps_what_is_back(site):
 def a_reference_that_stays_empty_is_not_a_missing_row(site):
     site.drover(*site.job("purge", "people", "id = 1"), "--with-children")
     site.sql("UPDATE posts SET editor = 3 WHERE id = 2;")
-    site.drover("rollback", 1, "--yes")
+    site.drover("rollback", 1, "--yes", code=BLOCKED)
     same(site.totals(), {"people": (1, 1), "posts": (1, 1)})
 
 

@@ -219,8 +219,8 @@ def a_daemon_obeys_and_names_the_hold(s):
     folder.env["DROVER_DATA"] = s.data
     with folder.daemon("--no-catalog") as port:
         assert ask_json(port, "/operations/1/rollback", {"dry_run": True})["legal_holds"] == {"four": 6}
-        assert "four" in folder.run("--server", f"http://127.0.0.1:{port}", "rollback", "1", "--yes", "--quiet",
-                                    code=BLOCKED).stderr
+        done = folder.run("--server", f"http://127.0.0.1:{port}", "rollback", "1", "--yes", "--quiet")
+        assert done.returncode == BLOCKED and "four" in done.stderr
         assert [line["hold"] for line in ask_json(port, "/operations/1/conflicts")["first"]] == ["four"] * 6
     assert s.ids("orders", "status = 'closed'") == s.ids("orders", "account = 4")
 

@@ -220,7 +220,7 @@ def a_repeated_rollback_leaves_later_purges_alone(s):
     for n, name, options in (0, s.name, ()), (3, "real", ()), (6, "real", ("--irreversible",)):
         s.purge(*options, chosen={"must": [{"has_id": [n]}]}, name=name)
         del before[None, n]
-        s.roll_back()
+        s.roll_back(code=BLOCKED)
         assert s.points("real") == before, n
 
 

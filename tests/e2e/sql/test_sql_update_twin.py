@@ -234,9 +234,11 @@ def judge(site, seed):
         same(differences(rows("ours"), rows("twin")), [], "after the update")
         same(done, count_updated(session), "rows reported")
 
-        if run_and_kill(site, draw, ["rollback", "1", "--yes"], lambda: count_updated(session)) != DONE:
-            site.drover("rollback", "1", "--yes")
+        code = run_and_kill(site, draw, ["rollback", "1", "--yes"], lambda: count_updated(session))
+        if code == KILLED:
+            code = run_drover(site.data, "rollback", "1", "--yes", code=None).returncode
         kept = {int(n) for n, in session.query("SELECT n FROM ours WHERE price % 100 = 0")}
+        same(code, BLOCKED if kept else DONE, "the rollback's exit code")
         same(kept - tripled, set(), "rows that were not rolled back, although the writer has left their price alone")
         same(len(run_drover(site.data, "archive", "conflicts", "1").stdout.splitlines()), len(kept), "rows listed")
         expected = [pair[n in kept] for n, pair in enumerate(zip(rows("original"), rows("twin")))]
