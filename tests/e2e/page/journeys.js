@@ -256,10 +256,10 @@ const journeys = {
     sql('retyped.db', 'DROP TABLE t; CREATE TABLE t(id INTEGER PRIMARY KEY, v INTEGER)');
     await visit(`operations/${id}`);
     await press('Roll back');
-    await page.locator('dialog button:text-is("Roll back")').click();
+    await enter('to go on', 't');
     await page.locator('dialog input[value="retyped-column:main.t.v"]').check();
     assert.equal(await statusOf(id), 'done');
-    await page.locator('dialog button:text-is("Roll back")').click();
+    await enter('to go on', 't');
     await stateIs('Rolled back');
     assert.equal(sql('retyped.db', 'SELECT v FROM t'), '7');
   },
