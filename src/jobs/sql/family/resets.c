@@ -263,13 +263,23 @@ static bool is_back(const struct undoing *u, struct dr_sql_row *row)
     return is_equal;
 }
 
+/* In a dry run: whether the row is missing from a table to which another part would have returned
+ * rows. Had that part lost it, it would not be due. */
+static bool awaits_other_part(const struct undoing *u, struct dr_sql_row *row)
+{
+    const struct dr_sql_table *t = u->location.table;
+    const char *name = dr_sql_format(&u->db->x, "%s.%s", t->schema, t->name);
+    return dr_json_get_flag(u->restorer->restore.parents, name) &&
+           count_where(u, locate(u, &row, 1), "") == 0;
+}
+
 static void update_all(const struct undoing *u, struct dr_sql_row *const *row, size_t count)
 {
     if (count > 1 && update(u, row, count)) {
         return;
     }
     for (size_t i = 0; family_ok(u->db) && i < count; i++) {
-        if (!update(u, &row[i], 1) && family_ok(u->db)) {
+        if (!update(u, &row[i], 1) && family_ok(u->db) && !awaits_other_part(u, row[i])) {
             family_restore_list(u->restorer, u->section, row[i]);
         }
     }
