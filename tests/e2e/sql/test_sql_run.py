@@ -247,7 +247,7 @@ def an_unfinished_file_is_not_repeated(site):
 @case("sqlite")
 def every_ending_names_the_exact_way_on(site):
     fill(site, rows=40)
-    assert "drover run 1" in run(site, scale("v"), "--run-time", "1s", "--rate", "4")
+    assert "drover run 1" in run(site, scale("v"), "--run-time", "1s", "--rate", "4", "--accept", "repeated-changes:v")
     site.drover("tune", "1", "--rate", "0")
     wait_for("the rest", lambda: "is done" in site.drover("run", "1", "--yes"))
     run(site, scale(*"tu"), "--rate", "4", fault="child.stored@1=kill", code=KILLED)
