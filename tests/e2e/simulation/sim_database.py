@@ -28,6 +28,7 @@ LATER_COLUMNS = {  # tables that migrations add
     "shares": {"upload_id": "integer NOT NULL"},
     "invitations": {"email": TEXT, "account_id": "integer"},
     "mailings": {"email": TEXT},
+    "folders": {"state": TEXT, "parent_id": "integer"},
 }
 FOREIGN_KEYS = {
     "addresses": ["(person_id) REFERENCES people (id)"],
@@ -36,6 +37,7 @@ FOREIGN_KEYS = {
     "comments": ["(person_id) REFERENCES people (id)", "(post_id) REFERENCES posts (id) ON DELETE CASCADE"],
     "reviews": ["(order_id) REFERENCES orders (id)"],
     "uploads": ["(uploader_id) REFERENCES people (id) ON DELETE SET NULL"],
+    "folders": ["(parent_id) REFERENCES folders (id)"],
     "shares": ["(upload_id) REFERENCES uploads (id)"],
     "invitations": ["(account_id) REFERENCES people (id) ON DELETE SET NULL"],
 }
@@ -143,6 +145,10 @@ class ServerDatabase(Database):
         line = line.format(db=shlex.quote(self.site.folder), copy=shlex.quote(self.copy))
         run_command(["bash", "-ec", line], variables=variables, stdout=subprocess.DEVNULL)
 
+    def execute_as_admin(self, *statements):
+        self.terminal.record(*(f'{self.ADMIN_SHELL} "{statement}"' for statement in statements))
+        return self.site.admin("".join(f"{statement};\n" for statement in statements))
+
     def reconnect(self):
         self.session.close()
         self.session = self.connect()
@@ -174,6 +180,10 @@ class PostgresDatabase(ServerDatabase):
     SCHEMA = ("SELECT relname || ' ' || relnatts FROM pg_class WHERE relnamespace = 'public'::regnamespace UNION ALL"
               " SELECT tgname || ' ' || tgenabled::text FROM pg_trigger")
     SHELL = 'sql() { psql -q "$URL" -c "$1"; }'
+    ADMIN_SHELL = 'psql -q "$ADMIN_URL" -c'
+    HIDE_FAR = ["CREATE SCHEMA far"]
+    DROP_FAR = ["DROP TABLE far.pins", "DROP SCHEMA far"]
+    QUEUE = "public.queue"
 
     def create_statement(self, table):
         """The log has partitions so small that a purge often selects all rows of one."""
@@ -209,6 +219,10 @@ class MariadbDatabase(ServerDatabase):
               " WHERE table_schema = 'drover' UNION ALL SELECT concat(table_name, ' ', index_name)"
               " FROM information_schema.statistics WHERE table_schema = 'drover'")
     SHELL = 'sql() { mariadb --no-defaults -S "$SOCKET" -uroot drover -e "$1"; }'
+    ADMIN_SHELL = "sql"
+    HIDE_FAR = ["CREATE DATABASE far", "REVOKE PROCESS ON *.* FROM drover"]
+    DROP_FAR = ["DROP DATABASE far", "GRANT PROCESS ON *.* TO drover"]
+    QUEUE = "drover.queue"
 
     def create_schema(self):
         self.site.admin("SET GLOBAL log_bin_trust_function_creators = 1;")  # or only root may create a trigger

@@ -104,6 +104,10 @@ class Job:
         """The job as it works while the links of these tables have no decision."""
         return self
 
+    def needs_decision(self, rows):
+        """Whether drover must refuse it, because it would take rows that nobody has decided about."""
+        return False
+
     def may_skip_rows(self):
         """Whether it leaves out rows that change after it has computed their values."""
         return False
@@ -219,6 +223,21 @@ class FamilyPurge(Purge):
     def kept_with(self, rows, spared, subjects):
         kept = with_descendants(rows, [root for root in self.roots(rows) if with_descendants(rows, [root]) & spared])
         return spared | kept | mentioning(rows, kept)
+
+
+@dataclasses.dataclass(frozen=True, repr=False)
+class FolderPurge(FamilyPurge):
+    """Folders refer to their own table. `accepted` has the job's decisions."""
+    accepted: tuple = ()
+
+    def words(self):
+        return *super().words(), *(f"--accept={name}" for name in self.accepted)
+
+    def as_json(self):
+        return None
+
+    def needs_decision(self, rows):
+        return not self.accepted and with_descendants(rows, self.roots(rows)) != set(self.roots(rows))
 
 
 @dataclasses.dataclass(frozen=True, repr=False)
@@ -455,6 +474,8 @@ LIST_PURGE = PurgeOfList()
 LINKED_PURGES = [Purge(even(table)) for table in ("badges", "uploads", "invitations", "mailings")]
 FAMILY_PURGES = [FamilyPurge(equal("people", "id", 1)), FamilyPurge(equal("people", "team", 0)),
                  FamilyPurge(equal("posts", "person_id", 2))]
+FOLDER_PURGES = [FolderPurge(equal("folders", "state", "old")), FolderPurge(equal("folders", "state", "empty")),
+                 FolderPurge(equal("folders", "state", "old"), ("deleted-children:folders.parent_id",))]
 # Comments have no trigger, so the servers undo this without reading the rows.
 EDIT_COMMENTS = Update(equal("comments", "person_id", 1), ("body = 'edited'",), lambda row: {"body": "edited"})
 UPDATES = [RAISE_PRICES, CANCEL, EDIT_COMMENTS,

@@ -14,6 +14,7 @@ LINKS = {
     "reviews": {"order_id": "orders"},
     "uploads": {"uploader_id": "people"},
     "shares": {"upload_id": "uploads"},
+    "folders": {"parent_id": "folders"},
     "invitations": {"account_id": "people"},
 }
 MENTIONS = {"edited_by", "uploader_id", "account_id"}  # the links with ON DELETE SET NULL; a table has one at most

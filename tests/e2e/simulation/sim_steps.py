@@ -157,6 +157,8 @@ def run_job(history, job, way):
         stop_after_ctrl_c(history, operation)
     else:
         history.conclude(answer, twins if isinstance(job, PolicyRun) else [], operation)
+    if job.needs_decision(earlier_rows):
+        return expect(history, answer, [REFUSED, KILLED], "a job without its decision", 2)
     done = code_when_done(operation)
     expect(history, answer, [done, KILLED, INTERRUPTED, -signal.SIGINT, *[REFUSED] * bool(may_be_refused),
                              *[ROLLED_BACK] * ends_a_rollback,

@@ -27,6 +27,7 @@ parser.add_argument("--survey", action="store_true")
 parser.add_argument("--tier", action="store_true")
 OPTIONS, sys.argv[1:] = parser.parse_known_args()  # the harness reads the rest when it is imported
 
+import sim_doubts  # noqa: E402
 import sim_steps  # noqa: E402
 from fake_clock import Clock  # noqa: E402
 from harness import BUILD, IS_LONG, Failed, case, must, run_cases, run_command, same  # noqa: E402
@@ -167,6 +168,18 @@ def blocked_rows_are_erased_after_the_decision(site):
         wanted = {"blocked rows are erased after the decision",
                   "a verified repeat follows an erasure that is not verified"}
         same(wanted - game.met, set(), game.script)
+
+
+@case("sqlite", "postgres", "mariadb")
+def doubt_stops_the_job(site):
+    """A self-reference, a hidden child and row security."""
+    undecided, harmless, decided = ((sim_doubts.purge_folders, {"job": job, "way": None})
+                                    for job in sim_doubts.FOLDER_PURGES)
+    moves = [undecided, harmless, (sim_doubts.purge_beside_a_hidden_child, {}),
+             (sim_doubts.purge_under_row_security, {}), decided, (sim_steps.purge, {"job": PURGES[4], "way": None})]
+    game = Game(site, moves, lambda name: False)
+    same(game.violation, None, game.script)
+    same(sum(shape.endswith("is refused") for shape in game.met), ["sqlite", "mariadb", "postgres"].index(site.kind))
 
 
 @case("sqlite", long=("postgres", "mariadb"))
