@@ -19,6 +19,7 @@ from harness import ALL, BLOCKED, DROVER, INNODB, IS_LONG, REFUSED, SERVERS, acc
 
 ZONE = os.environ["TZ"] = "America/New_York"
 SEEDS = range(50) if IS_LONG else (0, 1, 2, 3, 39)
+C_GOES = "--accept=deleted-children:c.p"
 TABLES = ("users", "profiles", "notes")
 TIMES = ["'2024-01-01 22:00:00'", "'2024-07-01 23:30:00'", "'2024-11-03 01:30:00'"]
 # A type, its values, and the types that it may become.
@@ -342,12 +343,12 @@ def test_triggers_are_followed_into_routines_and_other_tables(site):
 @case(*ALL)
 def test_counters_rise_again_and_do_not_make_a_parent_a_conflict(site):
     site.sql("CREATE TABLE p (id int PRIMARY KEY, a int, n int); INSERT INTO p VALUES (1, 1, 2), (2, 2, 2);"
-             "CREATE TABLE c (id int PRIMARY KEY, p int NOT NULL, FOREIGN KEY (p) REFERENCES p (id));"
+             "CREATE TABLE c (id int PRIMARY KEY, p int, FOREIGN KEY (p) REFERENCES p (id));"
              "CREATE INDEX by_p ON c (p); INSERT INTO c VALUES (1, 1), (2, 1), (3, 2), (4, 2)")
     site.each([*site.trigger("up", "AFTER INSERT", "c", "UPDATE p SET n = n + 1 WHERE id = NEW.p"),
                *site.trigger("down", "AFTER DELETE", "c", "UPDATE p SET n = n - 1 WHERE id = OLD.p")])
     before = site.content()
-    site.purge("--table", "p", "--where", "id = 1", "--with-children", "--allow-triggers")
+    site.purge("--table", "p", "--where", "id = 1", "--with-children", C_GOES, "--allow-triggers")
     site.purge("--table", "c", "--where", "id = 3", "--allow-triggers")
     with site.privileged():
         for op, change in (1, "INSERT INTO c VALUES (1, NULL)"), (1, "DELETE FROM c WHERE id = 1"), (2, "SELECT 1"):
@@ -362,7 +363,7 @@ def make_posts(site, up, down):
     site.each(f"DROP TABLE IF EXISTS {table}" for table in "csp")
     site.sql("CREATE TABLE p (id int PRIMARY KEY, a int, b int, n int, twice int GENERATED ALWAYS AS (2 * n) STORED);"
              "CREATE TABLE s (id int PRIMARY KEY, a int, b int, n int, FOREIGN KEY (id) REFERENCES p (id));"
-             "CREATE TABLE c (id int PRIMARY KEY, p int NOT NULL, FOREIGN KEY (p) REFERENCES p (id));"
+             "CREATE TABLE c (id int PRIMARY KEY, p int, FOREIGN KEY (p) REFERENCES p (id));"
              "CREATE INDEX by_p ON c (p); INSERT INTO p (id, a, n) VALUES (1, 1, 5), (2, 2, 5), (3, 3, 5);"
              "INSERT INTO s SELECT id, a, b, n FROM p;"
              "INSERT INTO c VALUES " + ", ".join(f"({n}, {n // 5})" for n in range(5, 20)))
@@ -372,8 +373,8 @@ def make_posts(site, up, down):
 
 
 def purge_posts(site, batch="50"):
-    site.purge("--table", "p", "--where", "id < 3", "--with-children", "--allow-triggers", "--batch-min", batch,
-               "--batch-max", batch)
+    site.purge("--table", "p", "--where", "id < 3", "--with-children", C_GOES, "--allow-triggers",
+               "--batch-min", batch, "--batch-max", batch)
 
 
 @case("sqlite", "postgres", "mariadb", long=ALL)
@@ -508,11 +509,11 @@ def test_an_option_for_a_table_holds_for_those_that_inherit(site):
 @case(*ALL)
 def test_rows_of_the_application_are_not_taken_for_a_triggers_own(site):
     site.sql("CREATE TABLE p (id int PRIMARY KEY);"
-             "CREATE TABLE c (id int PRIMARY KEY, p int NOT NULL REFERENCES p (id));"
+             "CREATE TABLE c (id int PRIMARY KEY, p int REFERENCES p (id));"
              "CREATE INDEX by_p ON c (p); INSERT INTO p VALUES (1), (2), (3), (4); "
              "INSERT INTO c VALUES (1, 1), (2, 2), (3, 3)")
     for n in (1, 2, 3):
-        site.purge("--table", "p", "--where", f"id = {n}", "--with-children")
+        site.purge("--table", "p", "--where", f"id = {n}", "--with-children", C_GOES)
     site.each(["ALTER TABLE p ADD wide int", *site.filler("p", "wide", "NEW.id"),
                "INSERT INTO c VALUES (11, NULL), (12, NULL), (13, NULL)",
                *site.trigger("adopt", "AFTER INSERT", "p", "UPDATE c SET p = 1 WHERE id = 11 AND NEW.id = 1; "
@@ -528,9 +529,9 @@ def test_rows_of_the_application_are_not_taken_for_a_triggers_own(site):
 @case("mariadb")
 def test_a_row_that_a_trigger_adopts_through_a_join_stays(site):
     site.sql("CREATE TABLE p (id int PRIMARY KEY);"
-             "CREATE TABLE c (id int PRIMARY KEY, p int NOT NULL REFERENCES p (id));"
+             "CREATE TABLE c (id int PRIMARY KEY, p int REFERENCES p (id));"
              "INSERT INTO p VALUES (1), (2); INSERT INTO c VALUES (1, 1), (9, NULL)")
-    site.purge("--table", "p", "--where", "id = 1", "--with-children")
+    site.purge("--table", "p", "--where", "id = 1", "--with-children", C_GOES)
     site.each(site.trigger("adopt", "AFTER INSERT", "p", "INSERT INTO c VALUES (5, NEW.id); "
                            "UPDATE c JOIN p ON p.id = NEW.id SET c.p = p.id + 1 - 1 WHERE c.p IS NULL"))
     site.drover("rollback", "1", "--yes", *site.firing("p"))
