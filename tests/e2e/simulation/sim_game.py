@@ -5,7 +5,6 @@ import random
 import time
 
 import sim_steps
-from sim_doubts import with_doubts
 from sim_findings import Violation
 from sim_history import History
 from sim_jobs import ERASURES
@@ -43,7 +42,7 @@ def draw(seed, always_has_a_tier=False):
     if dice.random() < SHARE_WITH_LINKED_TABLES:
         moves[0] = sim_steps.begin_with_linked_tables, {}
     has_a_tier = dice.random() < SHARE_WITH_A_TIER
-    return with_doubts(with_a_tier(moves, dice) if has_a_tier or always_has_a_tier else moves, seed)
+    return with_a_tier(moves, dice) if has_a_tier or always_has_a_tier else moves
 
 
 class Game:

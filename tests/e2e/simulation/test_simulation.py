@@ -8,7 +8,8 @@ failovers and passing days (sim_steps.py). After each step, a model judges eight
 
 A history that breaks one is shrunk, and printed as a shell script. `--seed=N --histories=1 KIND` plays it again.
 `--survey` does not stop or shrink, and lists every kind of violation with its first seed. That suits an older build.
-`--tier` gives every history a cold tier."""
+`--tier` gives every history a cold tier.
+`--long` adds the steps of sim_doubts.py to some, also when a seed is repeated."""
 import argparse
 import collections
 import itertools
@@ -70,7 +71,10 @@ def fail(site, seed, game):
 def simulate(site, seconds, places=()):
     first_seeds, counts, met = {}, collections.Counter(), collections.Counter()
     for seed in seeds(site, seconds):
-        game = Game(site, draw(seed, OPTIONS.tier), lambda name: OPTIONS.survey or name in KNOWN_FAULTS, places)
+        moves = draw(seed, OPTIONS.tier)
+        if IS_LONG:
+            moves = sim_doubts.with_doubts(moves, seed)
+        game = Game(site, moves, lambda name: OPTIONS.survey or name in KNOWN_FAULTS, places)
         if game.violation and not OPTIONS.survey:
             fail(site, seed, shrink(site, game, places))
         for name in game.passed | ({game.violation.name} if game.violation else set()):
