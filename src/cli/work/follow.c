@@ -581,7 +581,7 @@ static void say_ending(struct dr_cli *c, const struct dr_op *op)
     dr_cli_say(c, "operation %lld (%s%s %s) is %s: %stook %s", (long long)op->id, kind,
                strchr(kind, ' ') != nullptr ? " of" : "", op->target, dr_show_status(c->queue, op),
                dr_str_text(&what), dr_human_ms(dr_show_took_ms(c->queue, op), took, sizeof took));
-    if (dr_op_is_incomplete(op) || dr_cause_is_undo_partial(op)) {
+    if (dr_op_is_incomplete(op) || (dr_cause_is_undo_partial(op) && !c->is_quiet)) {
         say_incomplete(c, op);
         return;
     }
@@ -704,7 +704,7 @@ enum dr_code dr_cli_conclude(struct dr_cli *c, int64_t op_id, bool is_undo_asked
         c->is_following) {
         dr_cli_print_error("operation %lld is paused: %s", (long long)op_id, op.request_reason);
     }
-    if (*exit_out == DR_EXIT_BLOCKED && c->is_quiet) {
+    if (*exit_out == DR_EXIT_BLOCKED && c->is_quiet && op.status != DR_O_ROLLED_BACK) {
         dr_cli_print_error("operation %lld is %s; see drover explain %lld", (long long)op_id,
                            dr_op_status_name(op.status), (long long)op_id);
     }

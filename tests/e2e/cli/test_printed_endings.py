@@ -261,14 +261,14 @@ def a_quiet_policy_tells_of_rows_that_stay(s):
 
 @here_and_at_a_daemon
 def quiet_tells_of_rows_that_stay_or_do_not_come_back(s):
-    def warns(line, *words):
-        done = s.run(line, *words, "-y", "--quiet")
+    def warns(line, *words, code=0):
+        done = s.run(line, *words, "-y", "--quiet", code=code)
         same((done.stdout, done.stderr[:9]), ("", "warning: "), line)
         return done.stderr
     same(s.run(PURGE, "id <= 10", "-y", "--quiet").stderr, "")
     s.sql("INSERT INTO events VALUES (7, 'new', NULL)")
     assert "drover report 2" in warns("restore 1 id=7")
-    assert "drover report 1" in warns("rollback 1")
+    assert "drover report 1" in warns("rollback 1", code=BLOCKED)
     s.hold("id = 3")
     for _ in range(2):  # the second run finds no other row
         assert re.search(r"1 (selected )?row stays", warns(PURGE, "id <= 10"))

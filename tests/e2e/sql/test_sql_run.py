@@ -14,7 +14,7 @@ import subprocess
 import sys
 
 import paths  # noqa: F401
-from harness import DROVER, IS_LONG, KILLED, ask, case, run_cases, serving, start_over, wait_for
+from harness import BLOCKED, DROVER, IS_LONG, KILLED, ask, case, run_cases, serving, start_over, wait_for
 from sql_site import open_site
 
 ENGINES = ("sqlite", "postgres", "mariadb", "mysql")
@@ -81,7 +81,7 @@ def a_repeated_rollback_leaves_no_value_from_the_middle_of_a_file(site):
     run(site, "UPDATE orders SET area = 'y', price = 0 WHERE id <= 5; DELETE FROM orders WHERE id = 9;"
               "UPDATE orders SET area = 'x' WHERE id <= 5;")
     site.drover("legal-hold", "add", "case", "--url", site.url, "--table", "orders", "--where", "id = 1", "--note", "x")
-    site.drover("rollback", "1", "--yes")
+    site.drover("rollback", "1", "--yes", code=BLOCKED)
     assert site.sql(dump()) != before
     site.drover("legal-hold", "release", "case", "--yes")
     for _ in 1, 2:

@@ -113,7 +113,7 @@ def rows_go_to_their_month_and_come_back(site):
     assert 8 in site.tiered()
     site.move()
     site.check()
-    site.run("rollback", 1, "--yes")
+    site.run("rollback", 1, "--yes", code=BLOCKED)
     same(site.tiered(), [7])
     site.check()
     assert "kept_for_tier" not in site.archive(1) and site.archive(4)["kept_for_tier"]
