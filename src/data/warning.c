@@ -2,6 +2,7 @@
 /* Lists of warnings, and their JSON form. Pure. */
 #include "data/warning.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "base/json_build.h"
@@ -102,6 +103,7 @@ static struct dr_warning *add_once(struct dr_warnings *list, struct dr_warning a
                                    const char *fmt, va_list args)
 {
     char text[TEXT_BYTES];
+    assert(types[added.code].risk != DR_RISK_LOSS || added.accept != nullptr);
     if (list == nullptr) {
         return nullptr;
     }

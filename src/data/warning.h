@@ -69,7 +69,6 @@ enum dr_lifetime {
     X(CHILD_NEEDS_INDEX, "child_needs_index", SERVICE, JOB, true)                                  \
     X(SLOW, "slow", SERVICE, RUN, true)                                                            \
     X(UNIQUE_HASH, "unique_hash", SERVICE, JOB, true)                                              \
-    X(STORED_PASSWORD, "stored_password", SERVICE, JOB, true)                                      \
     X(ONLY_THIS_HOST, "only_this_host", SERVICE, JOB, true)                                        \
     X(HEALTH_UNWATCHED, "health_unwatched", SERVICE, RUN, true)                                    \
     X(PASSED_OVER, "passed_over", NONE, PLAN, false)                                               \
@@ -89,9 +88,7 @@ enum dr_loss_code {
 
 /* The numbers continue those of the losses, so that one list can hold both. */
 enum dr_warning_code {
-#define X(code, name, lifetime) DR_WARN_##code,
-    DR_LOSS_MAP(X)
-#undef X
+    DR_WARNING_CODES_BEFORE = DR_LOSS_CODE_COUNT - 1,
 #define X(code, name, risk, lifetime, is_hint) DR_WARN_##code,
         DR_WARNING_MAP(X)
 #undef X

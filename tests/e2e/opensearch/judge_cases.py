@@ -92,8 +92,8 @@ def play(site, seed):
     writer = threading.Thread(target=write)
     writer.start()
     try:
-        run = site.purge("--batch-max", draw.randint(3, 30), query=query, index=index, code=(0, KILLED),
-                         fault=f"{draw.choice(POINTS)}@{draw.randint(1, 3)}=kill")
+        run = site.purge("--batch-max", draw.randint(3, 30), "--accept", "loose-query", query=query, index=index,
+                         code=(0, KILLED), fault=f"{draw.choice(POINTS)}@{draw.randint(1, 3)}=kill")
         for fault in (f"{draw.choice(POINTS)}@2=kill", None) if run.returncode == KILLED else ():
             if site.drover("run", "last", fault=fault, code=(0, KILLED)).returncode == 0:
                 break

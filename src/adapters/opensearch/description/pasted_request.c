@@ -6,7 +6,7 @@
 #include "base/url.h"
 #include "data/decision.h"
 
-/* Moves *url past its scheme and host, if it has them, and then adds a warning. */
+/* Moves *url past its scheme and host, if it has them, which needs a decision. */
 static enum dr_code skip_host(const struct pasted_reader *r, const char **url)
 {
     const char *host = *url;
