@@ -348,7 +348,7 @@ static void print_keyed(const json_t *refusals, size_t bytes_max, struct dr_str 
         const json_t *refusal = json_array_get(refusals, i);
         const char *key = dr_json_get_text(refusal, "key");
         if (dr_json_get_text(refusal, "accept") != nullptr) {
-            dr_str_addf(out, ". It then needs, under \"accept\": %s",
+            dr_str_addf(out, ". It then needs the decision %s",
                         dr_json_get_string(refusal, "message"));
         } else if (i > 0 && key == nullptr) {
             dr_str_addf(out, ". It then fails: %s", dr_json_get_string(refusal, "message"));

@@ -43,8 +43,11 @@ static bool is_order(struct dr_sql_token before, struct dr_sql_token t)
 
 static bool is_time(struct dr_sql_token t)
 {
+    if (dr_sql_token_is(t, "age")) { /* more often a column than PostgreSQL's function */
+        return dr_sql_token_is(dr_sql_token_after(t), "(");
+    }
     return (t.at[0] == '\'' && strspn(t.at + 1, "0123456789") == 4 && t.at[5] == '-') ||
-           dr_sql_token_is(t, "age date datediff datetime epoch from_unixtime interval julianday "
+           dr_sql_token_is(t, "date datediff datetime epoch from_unixtime interval julianday "
                               "strftime timestamp timestampdiff timestamptz to_timestamp "
                               "unix_timestamp unixepoch");
 }
@@ -285,12 +288,12 @@ void dr_sql_placeholders_report(const struct dr_sql_placeholders *p, const char 
         const struct dr_sql_placeholder_count *entry = &p->found[i];
         const char *column = dr_arena_printf(p->arena, "%s.%s", table, entry->column);
         if (entry->rows > 0) {
-            dr_require_decision(
-                warnings, DR_LOSS_PLACEHOLDER_TIMES, "undated-rows", column,
-                "%s is a zero date, 0 or empty in %s%s of the selected rows, which only look "
-                "old; give it a lower limit to leave them out",
-                entry->column, entry->is_incomplete ? "at least " : "",
-                dr_human_count(entry->rows, number, sizeof number));
+            dr_require_decision(warnings, DR_LOSS_PLACEHOLDER_TIMES, "undated-rows", column,
+                                "%s is empty, 0, or a date like 1000-01-01 in %s%s of the "
+                                "selected rows, which only look "
+                                "old; give it a lower limit to leave them out",
+                                entry->column, entry->is_incomplete ? "at least " : "",
+                                dr_human_count(entry->rows, number, sizeof number));
         } else if (entry->is_incomplete) {
             dr_require_decision(
                 warnings, DR_LOSS_PLACEHOLDER_TIMES, "undated-rows", column,

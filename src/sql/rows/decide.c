@@ -24,18 +24,25 @@ void sql_rows_add_obstacle(struct sql_run *r, struct sql_target *t, const char *
     }
 }
 
+void sql_rows_require_named(struct sql_run *r, struct sql_target *t,
+                            const struct dr_restore *restore, const char *name, const char *column,
+                            const char *text)
+{
+    if (!sql_rows_ok(r) || dr_decision_is_recorded(restore->fit, name, nullptr)) {
+        return;
+    }
+    r->x.rc = dr_restore_add_decision(restore, t->shown, column, name, text, &r->err);
+    sql_rows_add_obstacle(r, t, dr_sql_format(&r->x, "--accept %s is missing: %s", name, text));
+}
+
 void sql_rows_require_decision(struct sql_run *r, struct sql_target *t,
                                const struct dr_restore *restore, const char *topic,
                                const char *column, const char *text)
 {
     const char *subject =
         column == nullptr ? t->shown : dr_sql_format(&r->x, "%s.%s", t->shown, column);
-    if (!sql_rows_ok(r) || dr_decision_is_recorded(restore->fit, topic, subject)) {
-        return;
-    }
-    const char *name = dr_sql_format(&r->x, "%s:%s", topic, subject);
-    r->x.rc = dr_restore_add_decision(restore, t->shown, column, name, text, &r->err);
-    sql_rows_add_obstacle(r, t, dr_sql_format(&r->x, "--accept %s is missing: %s", name, text));
+    sql_rows_require_named(r, t, restore, dr_sql_format(&r->x, "%s:%s", topic, subject), column,
+                           text);
 }
 
 /* ---- columns ---- */

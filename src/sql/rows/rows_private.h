@@ -470,6 +470,10 @@ void sql_rows_add_obstacle(struct sql_run *r, struct sql_target *t, const char *
 void sql_rows_require_decision(struct sql_run *r, struct sql_target *t,
                                const struct dr_restore *restore, const char *topic,
                                const char *column, const char *text);
+/* The same with the decision's whole name. */
+void sql_rows_require_named(struct sql_run *r, struct sql_target *t,
+                            const struct dr_restore *restore, const char *name, const char *column,
+                            const char *text);
 /* Each of these three may require one. `firing` names the INSERT triggers that will run. */
 void sql_rows_judge_type(struct sql_run *r, struct sql_target *t, const struct dr_restore *restore,
                          const struct sql_pair *p);

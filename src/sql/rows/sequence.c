@@ -141,8 +141,9 @@ void sql_rows_judge_sequences(struct sql_run *r, struct sql_target *t)
         if (grant == nullptr) {
             continue;
         }
-        sql_rows_require_decision(
-            r, t, r->load->restore, "unmoved-sequence", p->from->name,
+        /* One name for all tables, since the rollback of a family meets them one after another. */
+        sql_rows_require_named(
+            r, t, r->load->restore, "unmoved-sequences", p->from->name,
             dr_sql_format(&r->x,
                           "this login cannot move the sequence of %s past the restored ids. If it "
                           "was reset, the application's inserts will fail. Instead, run %s",

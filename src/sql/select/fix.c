@@ -106,7 +106,7 @@ static enum dr_code check_conversions(struct fixing *x, struct dr_err *err)
         dr_require_decision(
             s->warnings, DR_LOSS_SELECTS_MORE, "texts-as-numbers", s->table,
             "the expression reads a text as a number or date, which fails for some rows; "
-            "such a text counts as 0 or NULL. Write code = '0' to compare texts");
+            "such a text counts as 0 or NULL. To compare texts, put the value in quotes");
     }
     if (is_mysql) {
         hide_expression_from_batches(x);

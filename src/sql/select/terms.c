@@ -205,7 +205,8 @@ static bool may_convert(const struct selection_text *t, const struct dr_node *te
         has_other |= isdigit((unsigned char)*t->syntax.token[i].at) != 0;
         has_text |= is_query && is_compared_number(t, i);
         for (uint32_t k = 0; t->named[i] != nullptr && k < t->table->column_count; k++) {
-            const bool is_text = t->table->column[k].logical == DR_LOGICAL_TEXT;
+            const bool is_text = t->table->column[k].logical == DR_LOGICAL_TEXT ||
+                                 t->table->column[k].logical == DR_LOGICAL_BINARY;
             has_text |= is_text && names_column(t, i, k);
             has_other |= !is_text && names_column(t, i, k);
         }

@@ -168,7 +168,7 @@ def advice_leads_on(site):
     database = {"sqlite": "main", "postgres": "public", "mariadb": "drover"}[site.dialect]
     fields = {"URL": site.url, "DATABASE": database, **write_files(site)}
     site.purge("users", "id > 598", "--with-children")
-    run = dry_runs(site.data)
+    run = dry_runs(site.data, DROVER_FAULT="plan.light_scan=limit:1")
     follow_all(site.kind, run, EVERYWHERE + ONLY[site.dialect], **fields)
     follow_to_command(run, f"{FILTER} events --filter {{}}", f"{TENANT} --table events", **fields)
 

@@ -223,6 +223,8 @@ def a_text_is_not_taken_for_a_number(db):
     for where in "code = 0", "code = n":
         db.purge("coded", where, code=code)
     db.purge("other", "id IN (SELECT id FROM coded WHERE code = 0)", code=code)
+    db.fill("blocks", "id int PRIMARY KEY, expiry varbinary(14)", "n, IF(n = 1, 'infinity', 20200101000000 + n)", 9)
+    db.purge("blocks", "expiry < 20200101000005", code=code)
     db.drover("sql", "update", "--url", db.url, "--table", "coded", "--where", "code = 0", "--set", "n = 1", "--yes",
               code=INPUT)
     assert len(ids(db, "coded", "n = 0")) == 9
@@ -293,7 +295,7 @@ def files_are_read_as_spreadsheets_save_them(db):
                            ("4\n#3\n", "line 2"),
                            ('a,id\n"b,2\n', "line 2"), ("a,id\nb,2\nc,3,4\n", "line 3"), ("id,id\n2,3\n", "line 1")):
         assert named in purge_listed(db, "sheet", content, code=INPUT), content
-    purge_listed(db, "sheet", "2\n", "--keys-column", "user_id", code=REFUSED)
+    purge_listed(db, "sheet", "2\n", "--keys-column", "user_id", code=REFUSED, fault="plan.light_scan=limit:1")
     for content in ("", "id\r\n", "77\n"):
         purge_listed(db, "sheet", content, "--where", "id > 1")
         purge_listed(db, "sheet", content, CHILDREN)

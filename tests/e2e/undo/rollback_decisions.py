@@ -117,6 +117,7 @@ def a_sequence_that_cannot_be_moved_needs_a_grant(db):
     db.sql("TRUNCATE tickets RESTART IDENTITY;")
     grant = "GRANT USAGE, UPDATE ON SEQUENCE tickets_id_seq TO clerk"
     assert grant in db.drover("rollback", "1", "--yes", "--url", url, code=REFUSED) and not db.rows("tickets")
+    db.drover("rollback", "1", "--dry-run", "--url", url, "--accept", "unmoved-sequences")
     db.sql(f"{grant};")
     db.drover("rollback", "1", "--yes", "--url", url)
     assert db.number("SELECT nextval('tickets_id_seq')") == 4

@@ -474,8 +474,8 @@ static void check_turns(const struct making *m, const json_t *part)
         dr_require_decision(
             m->run->request->warnings, DR_LOSS_NOT_CHECKED_AGAIN, "tables-in-turn", t->listed_name,
             "the statement changes its tables one after the other, so a row of %s that stops "
-            "matching meanwhile stays without its partners; delete from it alone, with "
-            "‹with_children›",
+            "matching meanwhile stays without its partners; if those are its children, delete from "
+            "it alone, with ‹with_children›",
             t->listed_name);
     }
 }
