@@ -477,8 +477,9 @@ enum dr_code dr_named_resolve(const char *url, char **out, struct dr_err *err)
         *out = dr_strdup(given);
     } else if (lacks_password(url) && dr_sealed_url_is_key_missing()) {
         rc = dr_fail(err, DR_INPUT,
-                     "the password of %s is encrypted with a key that is not here; copy "
-                     "~/.config/drover/password.key from where the job began, or add a store with "
+                     "the password of %s is encrypted with a key that is not here; put a copy of "
+                     "password.key from where the job began into a new folder DATA-key beside the "
+                     "data folder, or add a store with "
                      "this address and user to the configuration",
                      url);
     }

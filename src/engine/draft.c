@@ -193,7 +193,12 @@ static enum dr_code set_key(const struct dr_option *o, const json_t *values, jso
     (void)snprintf(outer, sizeof outer, "%.*s", (int)strcspn(o->key, "."), o->key);
     json_t *object = dot != nullptr ? member(job, outer, json_object) : job;
     const char *key = dot != nullptr ? dot + 1 : o->key;
-    int failed = json_object_set(object, key, json_object_get(values, o->name));
+    json_t *value = json_object_get(values, o->name);
+    json_t *earlier = json_object_get(object, key);
+    const bool adds_decisions =
+        strcmp(o->key, "accept") == 0 && json_is_array(earlier) && earlier != value;
+    int failed =
+        adds_decisions ? json_array_extend(earlier, value) : json_object_set(object, key, value);
     return failed == 0 ? DR_OK : dr_fail_text(err);
 }
 

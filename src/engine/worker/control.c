@@ -605,8 +605,9 @@ uint64_t dr_control_reserve(struct dr_control *c, int64_t op_id, uint64_t want, 
         uint64_t used = o->earlier + o->done + o->reserved + o->unseen;
         uint64_t left = o->max_items == 0 ? want : used < o->max_items ? o->max_items - used : 0;
         granted = want < left ? want : left;
-        if (o->planned_limit > 0 && granted > o->drift_limit - o->done) {
-            granted = o->drift_limit - o->done;
+        const uint64_t claimed = o->done + o->reserved;
+        if (o->planned_limit > 0 && claimed + granted > o->drift_limit) {
+            granted = claimed < o->drift_limit ? o->drift_limit - claimed : 0;
         }
         o->reserved += granted;
     }

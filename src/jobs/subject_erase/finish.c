@@ -81,6 +81,9 @@ enum dr_code subject_finish_begin(struct dr_request *r, struct dr_queue *q, stru
     if (r->note == nullptr && dr_json_get_text(job, "note") != nullptr) {
         r->note = dr_arena_strdup(r->arena, dr_json_get_text(job, "note"));
     }
+    if (json_object_get(e->job, "accept") == nullptr && json_object_get(job, "accept") != nullptr) {
+        DR_TRY(dr_json_set(r->json, "accept", json_incref(json_object_get(job, "accept")), err));
+    }
     const json_t *source = json_object_get(e->job, "map") != nullptr ? e->job : job;
     dr_subject_map_destroy(e->map);
     e->map = nullptr;

@@ -47,8 +47,8 @@ void sql_rows_require_decision(struct sql_run *r, struct sql_target *t,
 
 /* ---- columns ---- */
 
-void sql_rows_judge_type(struct sql_run *r, struct sql_target *t, const struct dr_restore *restore,
-                         const struct sql_pair *p)
+static void judge_type(struct sql_run *r, struct sql_target *t, const struct dr_restore *restore,
+                       const struct sql_pair *p)
 {
     const char *name = p->from->name;
     if (!p->is_retyped || p->is_foreign || t->part->shape->is_elsewhere ||
@@ -81,7 +81,8 @@ static bool has_moved_back(const struct sql_run *r, const struct sql_target *t,
     return false;
 }
 
-void sql_rows_judge_replacement(struct sql_run *r, struct sql_target *t, const struct sql_pair *p)
+static void judge_replacement(struct sql_run *r, struct sql_target *t,
+                              const struct dr_restore *restore, const struct sql_pair *p)
 {
     const char *name = p->from->name;
     const bool has_option =
@@ -91,12 +92,19 @@ void sql_rows_judge_replacement(struct sql_run *r, struct sql_target *t, const s
         return;
     }
     sql_rows_require_decision(
-        r, t, r->load->restore, "replaced-column", name,
+        r, t, restore, "replaced-column", name,
         dr_sql_format(&r->x,
                       "column %s %s by a new one of that name, which would get the archived "
                       "values. That is wrong unless the migration has copied them unchanged",
                       name,
                       p->is_replaced ? "was replaced" : "has moved, so it may have been replaced"));
+}
+
+void sql_rows_judge_column(struct sql_run *r, struct sql_target *t,
+                           const struct dr_restore *restore, const struct sql_pair *p)
+{
+    judge_replacement(r, t, restore, p);
+    judge_type(r, t, restore, p);
 }
 
 /* ---- triggers ---- */

@@ -348,8 +348,7 @@ static void fit_pair(struct fitting *f, struct sql_pair *p)
     compare_types(f, p);
     if (p->is_written && follows_migrations(f)) {
         sql_rows_study_pair(f->run, f->target, p);
-        sql_rows_judge_replacement(f->run, f->target, p);
-        sql_rows_judge_type(f->run, f->target, f->run->load->restore, p);
+        sql_rows_judge_column(f->run, f->target, f->run->load->restore, p);
     }
 }
 

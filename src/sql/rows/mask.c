@@ -44,7 +44,7 @@ static bool fit_column(struct masking *m, uint32_t pair, bool is_key)
         differ(m, d);
     }
     if (m->is_undo && m->batch->range->restore != nullptr) {
-        sql_rows_judge_type(&m->run, &m->target, m->batch->range->restore, p);
+        sql_rows_judge_column(&m->run, &m->target, m->batch->range->restore, p);
     }
     if (strcmp(p->to->name, name) != 0) {
         differ(m,

@@ -474,10 +474,9 @@ void sql_rows_require_decision(struct sql_run *r, struct sql_target *t,
 void sql_rows_require_named(struct sql_run *r, struct sql_target *t,
                             const struct dr_restore *restore, const char *name, const char *column,
                             const char *text);
-/* Each of these three may require one. `firing` names the INSERT triggers that will run. */
-void sql_rows_judge_type(struct sql_run *r, struct sql_target *t, const struct dr_restore *restore,
-                         const struct sql_pair *p);
-void sql_rows_judge_replacement(struct sql_run *r, struct sql_target *t, const struct sql_pair *p);
+/* Each of these two may require one. `firing` names the INSERT triggers that will run. */
+void sql_rows_judge_column(struct sql_run *r, struct sql_target *t,
+                           const struct dr_restore *restore, const struct sql_pair *p);
 void sql_rows_judge_triggers(struct sql_run *r, struct sql_target *t, const char *firing);
 /* Whether an INSERT trigger would repeat its work, and makes up for nothing that the purge did. */
 bool sql_rows_is_unmirrored(struct sql_run *r, const struct sql_target *t, const char *trigger);

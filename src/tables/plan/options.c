@@ -12,11 +12,13 @@
     {"trial", nullptr, "run and undo every step, and check that nothing changed", \
      .type = DR_OPT_FLAG}, \
     {"note", "TEXT", "kept with the operation", DR_OPT_TEXT, .key = "note"}, \
+    DR_OPTION_ACCEPT, \
     DR_OPTIONS_IDEMPOTENCY, \
     DR_OPTIONS_REPORT
 #define OPT_SMALL_JOB \
     {"dry-run", nullptr, "only print the plan", .type = DR_OPT_FLAG}, \
     {"note", "TEXT", "kept with the operation", DR_OPT_TEXT, .key = "note"}, \
+    DR_OPTION_ACCEPT, \
     DR_OPTIONS_IDEMPOTENCY
 #define OPT_GRACE_PERIOD(help) \
     {"grace-period", "AGE", (help), DR_OPT_DURATION, .key = "hold_s"}
@@ -41,7 +43,6 @@ static const struct dr_option create_options[] = {
      .is_many = true, .is_required = true, .is_url = true},
     {"router", "[NAME=]URL", "a database that presents the shards as one table; may be repeated",
      DR_OPT_TEXT, .key = "fronts", .is_many = true, .is_url = true},
-    DR_OPTION_ACCEPT,
     {"if-not-exists", nullptr, "do nothing if the table exists", DR_OPT_FLAG,
      .key = "if_not_exists"},
     OPT_TABLE_JOB("timeout_s"),
@@ -56,7 +57,6 @@ static const struct dr_option rebalance_options[] = {
      DR_OPT_TEXT, .key = "fronts", .is_many = true, .is_url = true},
     {"remove", "NODE", "a node that leaves, or is given up; repeat it, or - for standard input",
      DR_OPT_NAME, .key = "remove", .is_many = true, .is_url = true},
-    DR_OPTION_ACCEPT,
     OPT_GRACE_PERIOD("keep the old copies this long (default 1h)"),
     OPT_WRITE_PAUSE,
     OPT_TABLE_JOB("give_up_s"),
@@ -76,7 +76,6 @@ static const struct dr_option reshard_options[] = {
 
 /* clang-format off */
 #define OPT_PLAIN_JOB \
-    DR_OPTION_ACCEPT, \
     OPT_GRACE_PERIOD("keep what is replaced this long (default 1h)"), \
     OPT_WRITE_PAUSE, \
     OPT_TABLE_JOB("give_up_s"), \

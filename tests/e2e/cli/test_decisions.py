@@ -59,6 +59,15 @@ def one_refusal_names_the_options_and_the_decisions(s):
 
 
 @case
+def an_option_adds_to_the_decisions_of_a_job_file(s):
+    misspell(s)
+    job = {"kind": "sql.purge", "store": "sqlite:app.db", "table": "events", "where": "id <= 10", "accept": [NAME]}
+    (s.folder / "job.json").write_text(json.dumps(job))
+    s.run("run job.json --yes --accept another")
+    same(s.rows(), 290)
+
+
+@case
 def a_terminal_asks_in_turn_and_prints_the_command(s):
     misspell(s)
     on_terminal(s, f"{PURGE} 'id > 0'", "y", "n", code=REFUSED)

@@ -88,6 +88,19 @@ def a_daemon_asks_about_a_replaced_column_and_obeys_the_answer(db):
 
 
 @case("sqlite", "postgres", "mariadb")
+def an_update_does_not_come_back_into_a_replaced_column(db):
+    db.fill("prices", "cents int, tax int, id int PRIMARY KEY", "n, n, n", 9)
+    update = "sql", "update", "--url", db.url, "--table", "prices", "--where", "id < 4", "--yes"
+    db.drover(*update, "--set", "tax = 0", "--set", "cents = 0")
+    db.drover("rollback", "1", "--yes")
+    db.drover(*update, "--set", "cents = 0")
+    db.sql("ALTER TABLE prices ADD wide int; UPDATE prices SET wide = cents * 100; ALTER TABLE prices DROP cents;"
+           "ALTER TABLE prices RENAME COLUMN wide TO cents;")
+    assert "replaced-column" in db.drover("rollback", "2", "--yes", code=REFUSED)
+    assert len(db.rows("prices", "cents = 0")) == 3
+
+
+@case("sqlite", "postgres", "mariadb")
 def nobody_is_greeted_again_without_a_decision(db):
     db.fill("people", "id int PRIMARY KEY", "n", 9)
     db.fill("total", "n int PRIMARY KEY", "9", 1)

@@ -40,6 +40,7 @@ const struct dr_option dr_cli_replay_options[] = {
     {"archive-days", "DAYS", "keep what was erased this long (default 30)", DR_OPT_DAYS,
      .key = "archive_days"},
     {"note", "TEXT", "a remark for the certificate", DR_OPT_TEXT, .key = "note"},
+    DR_OPTION_ACCEPT,
     DR_OPTION_REQUIRE_VERIFIED,
     DR_OPTIONS_SPEED,
     {},

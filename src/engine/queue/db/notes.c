@@ -94,6 +94,12 @@ enum dr_code dr_queue_record_decisions(struct dr_queue *q, int64_t op_id, const 
 {
     struct dr_op op;
     DR_TRY(dr_queue_op(q, op_id, &op, err));
+    if (json_array_size(names) > 0 &&
+        (op.desired_state == DR_DESIRED_ROLLBACK || op.source_op != 0)) {
+        return dr_fail(err, DR_REFUSED,
+                       "a rollback or restore takes its decisions with its own command; repeat "
+                       "that with --accept");
+    }
     DR_JSON_EACH (name, names) {
         if (!json_is_string(name)) {
             return dr_fail(err, DR_INPUT, "accept: expected the names of decisions");

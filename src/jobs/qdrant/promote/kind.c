@@ -31,6 +31,7 @@ static const struct dr_option options[] = {
      DR_OPT_TEXT, .is_many = true, .is_question = true},
     {"dry-run", nullptr, "check and show the plan; write nothing", .type = DR_OPT_FLAG},
     {"note", "TEXT", "a remark that is stored with the operation", DR_OPT_TEXT, .key = "note"},
+    DR_OPTION_ACCEPT,
     DR_OPTIONS_REPORT,
     DR_OPTIONS_IDEMPOTENCY,
     {},

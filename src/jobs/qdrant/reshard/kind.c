@@ -41,6 +41,7 @@ static const struct dr_option options[] = {
      .at = offsetof(struct reshard_job, grace_s), .max = GRACE_S_MAX},
     {"dry-run", nullptr, "only show the plan", .type = DR_OPT_FLAG},
     {"note", "TEXT", "a remark that is stored with the operation", DR_OPT_TEXT, .key = "note"},
+    DR_OPTION_ACCEPT,
     DR_OPTIONS_REPORT,
     DR_OPTIONS_IDEMPOTENCY,
     DR_OPTIONS_SPEED,

@@ -50,7 +50,7 @@ static const char *way_to_keep(const struct family_model *m, const struct family
         return "to keep them, change that reference first, with another command";
     }
     if (column != nullptr) {
-        return dr_sql_format(&db->x, "--set-null %s keeps and unlinks them", column);
+        return dr_sql_format(&db->x, "a purge with --set-null %s keeps and unlinks them", column);
     }
     if (l->child->seed == nullptr) {
         return dr_sql_format(&db->x, "--keep %s keeps them, with the rows that they refer to",
