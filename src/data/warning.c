@@ -217,9 +217,9 @@ json_t *dr_warnings_to_json(const struct dr_warnings *list)
 
 static enum dr_warning_code find_code(const char *name)
 {
-    for (int code = 0; code < DR_WARNING_CODE_COUNT; code++) {
+    for (enum dr_warning_code code = {}; code < DR_WARNING_CODE_COUNT; code++) {
         if (strcmp(types[code].name, name) == 0) {
-            return (enum dr_warning_code)code;
+            return code;
         }
     }
     return DR_WARN_OTHER;

@@ -90,9 +90,9 @@ enum dr_loss_code {
 enum dr_warning_code {
     DR_WARNING_CODES_BEFORE = DR_LOSS_CODE_COUNT - 1,
 #define X(code, name, risk, lifetime, is_hint) DR_WARN_##code,
-        DR_WARNING_MAP(X)
+    DR_WARNING_MAP(X)
 #undef X
-            DR_WARNING_CODE_COUNT
+        DR_WARNING_CODE_COUNT
 };
 
 struct dr_warning_type {

@@ -16,7 +16,6 @@
 #include "store/sharded.h"
 
 constexpr size_t SHOWN_BYTES = 160;
-constexpr char FILE_WORD[] = "sqlite:";
 
 enum dr_code dr_address_read_plan(struct dr_queue *q, int64_t op_id, struct dr_address_plan *out,
                                   struct dr_err *err)
@@ -92,10 +91,11 @@ enum dr_code dr_address_identify(const char *url, const char *node, struct dr_st
     return rc;
 }
 
-/* Other work goes on in a backup that was put at the same path, but rows return only on request. */
+/* Other work goes on in a backup that was put at the same path, but rows return only on request.
+ * The identity of a file begins like its URL. */
 static bool is_other_file(const char *planned, const char *found)
 {
-    return dr_starts_with(planned, FILE_WORD) && dr_starts_with(found, FILE_WORD) &&
+    return dr_url_is_file(planned) && dr_url_is_file(found) &&
            !dr_identity_shares_word(planned, found);
 }
 
@@ -104,7 +104,7 @@ enum dr_code dr_address_check_file(const struct dr_op *op, const struct dr_store
 {
     struct dr_store_identity found = {};
     struct dr_err ignored = {};
-    if (!dr_starts_with(planned->database, FILE_WORD) ||
+    if (!dr_url_is_file(planned->database) ||
         dr_address_identify(op->store_url, nullptr, &found, &ignored) != DR_OK ||
         !is_other_file(planned->database, found.database)) {
         return DR_OK;

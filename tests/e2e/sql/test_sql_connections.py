@@ -290,7 +290,8 @@ def start_tls(db):
     data = pathlib.Path(db.folder, "data")
     shutil.chown(shutil.copy(db.top / "server.key", data), data.owner())
     (data / "server.key").chmod(0o600)
-    db.admin(f"ALTER SYSTEM SET ssl_cert_file = '{db.top}/server.pem'; ALTER SYSTEM SET ssl_ca_file = '{db.top}/ca.pem';"
+    db.admin(f"ALTER SYSTEM SET ssl_cert_file = '{db.top}/server.pem';"
+             f"ALTER SYSTEM SET ssl_ca_file = '{db.top}/ca.pem';"
              "ALTER SYSTEM SET ssl = on; SELECT pg_reload_conf();")
     until(lambda: db.sql("SHOW ssl;") == "on\n")
 

@@ -278,7 +278,8 @@ def triggers_see_the_zone_of_the_server_or_need_a_decision(db):
     db.fill("keyless", "id int", "n", 5)
     db.sql("CREATE TABLE zones (name text); CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS"
            " $$BEGIN INSERT INTO zones VALUES (current_setting('TimeZone')); RETURN OLD; END$$;"
-           "CREATE CONSTRAINT TRIGGER late AFTER DELETE ON keyed INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION note();"
+           "CREATE CONSTRAINT TRIGGER late AFTER DELETE ON keyed INITIALLY DEFERRED"
+           " FOR EACH ROW EXECUTE FUNCTION note();"
            "CREATE TRIGGER soon AFTER DELETE ON keyless FOR EACH ROW EXECUTE FUNCTION note();")
     db.purge("keyed", "id = 1", "--allow-triggers")
     assert db.rows("zones", columns="name") == ["Asia/Tokyo"]
