@@ -217,9 +217,10 @@ json_t *dr_warnings_to_json(const struct dr_warnings *list)
 
 static enum dr_warning_code find_code(const char *name)
 {
-    for (enum dr_warning_code code = {}; code < DR_WARNING_CODE_COUNT; code++) {
+    for (int code = 0; code < DR_WARNING_CODE_COUNT; code++) {
         if (strcmp(types[code].name, name) == 0) {
-            return code;
+            /* NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): it may be a loss */
+            return (enum dr_warning_code)code;
         }
     }
     return DR_WARN_OTHER;
