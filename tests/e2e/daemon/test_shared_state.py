@@ -27,8 +27,8 @@ from denials import deny
 from frozen import freeze
 from tcp_proxy import Rule
 from s3_client import why_no_bucket
-from harness import (BUILD, DAMAGED, DROVER, INPUT, IS_LONG, KILLED, NOT_FOUND, REFUSED, SUPPORT, UNHEALTHY, ask, case,
-                     run_cases, run_command, skip_suite_if, until)
+from harness import (BLOCKED, BUILD, DAMAGED, DROVER, INPUT, IS_LONG, KILLED, NOT_FOUND, REFUSED, SUPPORT, UNHEALTHY,
+                     ask, case, run_cases, run_command, skip_suite_if, until)
 
 POOL = "pgbouncer-transaction"
 UNREACHABLE = 5
@@ -148,7 +148,7 @@ def any_machine_continues_restores_and_undoes_a_file(site):
     assert [part["done"] for part in Machine(site).drover("status", 1)["by_part"]] == [120, 100]
     run(Machine(site), "restore", 1, "--key", 110, "--yes")
     assert rows(site, "t")[100:] == [whole[109]]
-    run(Machine(site), "rollback", 1, "--yes")
+    run(Machine(site), "rollback", 1, "--yes", code=BLOCKED)  # the restored row is in the way of the DELETE's
     assert rows(site, "t") == whole
 
 

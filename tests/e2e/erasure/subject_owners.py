@@ -59,8 +59,9 @@ def a_customer_with_an_employees_address_is_not_the_employee(s):
             s.subject("erase", f"email={address}", "--yes", code=REFUSED)
         facts = s.erase_and_undo(["id=1"], {"buyers": "2 3 4", "employees": "1 2 3 4"})
         assert facts["deleted"] == 1
-        s.erase_and_undo(["email=eve@c"], {"buyers": "1 2 4", "employees": "1 2 4"})
-        s.erase_and_undo(["id=4"], {"buyers": "1 2 3", "employees": "1 2 3"})
+        s.subject("erase", "email=eve@c", "--dry-run", code=REFUSED if stated else 0)
+        s.erase_and_undo(["email=eve@c", "--accept", "two-accounts"], {"buyers": "1 2 4", "employees": "1 2 4"})
+        s.erase_and_undo(["id=4", "--accept", "two-accounts"], {"buyers": "1 2 3", "employees": "1 2 3"})
     s.sql("DROP TABLE buyers; DROP TABLE employees;")
 
 
@@ -171,7 +172,7 @@ def a_guest_is_somebody_else_and_a_former_address_is_not(s):
       sermons: {store: db, find: {blogger_id: bloggers.id}}
       retorts: {store: db, find: [{blogger_id: bloggers.id}, {email: email}, {sermon_id: sermons.id}]}""")
     assert "gus@b" not in s.subject("export", "id=1")
-    assert s.erase_and_undo(["id=1", "email=former@b"], {"retorts": "1"})["others"] == 1
+    assert s.erase_and_undo(["id=1", "email=former@b", "--accept", "partial-match"], {"retorts": "1"})["others"] == 1
     s.subject("erase", "id=1", "email=gus@b", "--yes", code=REFUSED)
     s.drover("sql", "purge", "--url", s.url, "--table", "retorts", "--where", "id < 5", "--allow-scan", "--yes")
     s.subject("erase", "id=1", "--yes")

@@ -67,7 +67,7 @@ def an_owner_link_never_makes_a_second_person(s):
                     "(1, 'ann@x.example', NULL, NULL), (2, 'dan@x.example', NULL, 1)"))
     s.decide({"owner": [{"link": "orders.email", "to": "email"}, "staff.boss"]}, orders={},
              staff={"people": True, "find": [{"email": "email"}, {"order_no": "orders.id"}]})
-    assert not s.erase_to(users="2", orders="", staff="1 2")["verified"]
+    assert not s.erase_to([ANN, "--accept", "two-accounts"], users="2", orders="", staff="1 2")["verified"]
 
 
 @case(*ENGINES, long=ALL)

@@ -320,7 +320,7 @@ def a_mask_that_writes_no_reference_is_undone_without_its_parent(s):
       quotes: {store: db, find: {payee: payees.id}, mask: {name: null}}""", "[email]")
     s.subject("erase", "email=a@x", "--yes")
     s.sql("INSERT INTO payees VALUES (2, 'a@x');")
-    s.drover("rollback", "1", "--yes")
+    s.drover("rollback", "1", "--yes", code=BLOCKED)
     assert s.rows("quotes", "payee IS NULL", columns="name") == ["Ann"]
 
 

@@ -180,11 +180,12 @@ def tenants_have_their_own_ages(site):
                               if limit is None or d["at"].parts[0] > seconds(limit) * 1000] + [600])
 
 
-def minutes_that_may_mean_months_get_a_warning(site):
+def minutes_that_may_mean_months_need_a_decision(site):
     site.fill("log", [{"_id": i, "at": date(i)} for i in range(-5, 5)], "at")
-    for age, is_doubtful in ("6m", True), ("6min", False):
-        said = site.drover.run(*site.words("--collection", "log", "--older-than", age, "--column", "at", "--dry-run"))
-        same("6mo" in said.stdout + said.stderr, is_doubtful)
+    words = "--collection", "log", "--column", "at", "--dry-run", "--older-than"
+    assert "6mo" in site.refusal(REFUSED, *words, "6m")
+    site.drover.run(*site.words(*words, "6m", "--accept", "age-in-minutes"))
+    site.drover.run(*site.words(*words, "6min"))
 
 
 def the_newest_of_each_parent_stay(site):
@@ -273,13 +274,13 @@ def one_tenant_goes_from_every_collection(site):
     same(site.contents(*names), before)
 
 
-def a_collation_that_selects_other_spellings_is_warned_of(site):
+def a_collation_that_selects_other_spellings_needs_a_decision(site):
     for strength in 2, 3:
         site.run(create=f"c{strength}", collation={"locale": "en", "strength": strength})
         site.fill(f"c{strength}", [{"t": t} for t in ("aB3x", "Ab3X", "other")], "t")
-    plan = site.drover.run(*site.words("--tenant", "t=aB3x", "--dry-run")).stdout
+    plan = site.refusal(REFUSED, "--tenant", "t=aB3x")
     assert "collation of app.c2" in plan and "collation of app.c3" not in plan, plan
-    ranked = "--collection", "c2", "--keep-newest", "1", "--newest-by", "t"
+    ranked = "--collection", "c2", "--keep-newest", "1", "--newest-by", "t", "--accept", "other-spellings:app.c2"
     plan = site.drover.run(*site.words("--tenant", "t=aB3x", *ranked, "--dry-run")).stdout
     assert plan.count("collation of app.c2") == 1 and "t of app.c2 is text" in plan, plan
 
@@ -418,14 +419,14 @@ def old_chunks_never_join_a_newer_file(site):
         site.drover.start("rollback", "1", "--yes")
         held.wait_until_hit()
         site.fill("fs.files", [upload(9), over_empty])
-        site.drover.finish()
+        site.drover.finish(BLOCKED)
     whole = {**dict.fromkeys(range(20), 3), 9: 1, 20: 1}
     same(read_files(site), whole)
     site.run(delete="fs.files", deletes=[{"q": {"_id": 10}, "limit": 1}])
     site.run(delete="fs.chunks", deletes=[{"q": {"files_id": 10}, "limit": 0}])
     site.fill("fs.files", [upload(10)])
     site.purge("--collection", "fs.files", "--filter", "{_id: 10}")
-    site.roll_back(1)
+    site.roll_back(1, exit_code=BLOCKED)
     site.roll_back(3)
     same(read_files(site), {**whole, 10: 1})
 
@@ -444,7 +445,7 @@ def a_rollback_deletes_no_chunks_of_a_live_or_unfinished_file(site):
         site.drover.start("rollback", "2", "--yes")
         held.wait_until_hit()
         site.run(update="fs.files", updates=[{"q": {"_id": 9}, "u": {"$set": {"filename": "new"}}}])
-        site.drover.finish()
+        site.drover.finish(BLOCKED)
     same(site.contents("fs.chunks"), before[1:])
 
 
@@ -519,7 +520,8 @@ def the_plan_counts_what_expr_selects_without_the_field(site):
     words = "--collection", "log", "--allow-scan", "--dry-run", "--filter"
     old = '{$expr: {$lt: ["$at", new Date(%d)]}' % (seconds(30) * 1000)
     for command in "purge", "drop":
-        assert "lack at: 913" in site.drover.run(*site.words(*words, old + "}", command=command)).stdout
+        refused = site.drover.run(*site.words(*words, old + "}", command=command), exit_code=REFUSED)
+        assert "lack at: 913" in refused.stderr
     assert "lack" not in site.drover.run(*site.words(*words, old + ", at: {$exists: true}}")).stdout
 
 
@@ -642,7 +644,7 @@ CASES = [a_policy_without_documents_to_delete_has_a_quiet_night,
          an_unclear_unit_is_refused_and_a_wrong_one_deletes_nothing,
          ages_are_read_as_in_other_stores, tenants_have_their_own_ages, the_newest_of_each_parent_stay,
          a_resumed_purge_keeps_its_cutoff, a_purge_works_over_http, one_tenant_goes_from_every_collection,
-         a_collation_that_selects_other_spellings_is_warned_of, what_the_collation_ranks_first_stays,
+         a_collation_that_selects_other_spellings_needs_a_decision, what_the_collation_ranks_first_stays,
          files_go_and_come_back_with_their_chunks, a_file_that_changes_after_the_plan_keeps_its_chunks,
          files_are_whole_whenever_a_purge_ends, a_file_is_restored_and_in_conflict_as_a_whole,
          a_stop_between_the_two_deletes_strands_no_chunks, old_chunks_never_join_a_newer_file,
@@ -650,7 +652,7 @@ CASES = [a_policy_without_documents_to_delete_has_a_quiet_night,
          an_erased_persons_contents_stay_out_of_older_archives,
          measurements_go_and_come_back, a_drop_names_what_it_leaves,
          the_plan_counts_what_expr_selects_without_the_field, seven_nights_equal_delete_many,
-         minutes_that_may_mean_months_get_a_warning,
+         minutes_that_may_mean_months_need_a_decision,
          a_policy_s_edit_waits_only_if_it_adds_documents]
 
 

@@ -56,7 +56,8 @@ def a_pasted_query_deletes_what_its_clauses_select(site):
                    {"range": {"at": {"lte": OLD}}}))]:
         selected = set(site.documents(query=meant))
         assert 0 < len(selected) < len(before), text
-        site.purge("--query", text, "--irreversible", "--accept", "size-ignored", "--accept", "other-host")
+        site.purge("--query", text, "--irreversible", "--accept", "size-ignored", "--accept", "other-host",
+                   "--accept", "loose-query")
         assert set(before) - set(site.documents()) == selected, text
         site.put({key[1]: json.loads(before[key]) for key in selected})
 

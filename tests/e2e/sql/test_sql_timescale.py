@@ -168,7 +168,7 @@ def spans_follow_dates_local_times_and_years_before_christ(site):
             INSERT INTO ticks SELECT '2019-11-01'::timestamptz + n / 2 * interval '20 minutes', n % 3 / 2
             FROM generate_series(1, 1000) n;
             INSERT INTO ticks SELECT '0044-03-15 BC', n % 4 FROM generate_series(1, 60) n;""")
-        site.there_and_back("ticks", "time < '2019-11-06'", batch=40)
+        site.there_and_back("ticks", "time < '2019-11-06'", "--accept", "undated-rows:ticks.time", batch=40)
 
 
 @case("postgres")
