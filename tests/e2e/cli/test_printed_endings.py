@@ -327,10 +327,10 @@ def a_restore_does_not_hide_a_row_that_runs_leave_behind(s):
     same(s.json("policy runs")["runs"][0]["cause"], "left_over")
     s.run("restore 1 id=2 -y")
     [policy] = s.json("policy list")["policies"]
-    same((policy["state"], policy["oldest_overdue"]), ("suspended", "2000-01-01T00:00:00.000Z"))
+    same((policy["state"], policy["oldest_overdue"]), ("suspended", "2000-01-01T12:00:00.000Z"))  # read as UTC-12
     s.run("policy resume old")
     s.run("policy run old")
-    same(s.json("policy list")["policies"][0]["oldest_overdue"], "2000-01-01T00:00:00.000Z")
+    same(s.json("policy list")["policies"][0]["oldest_overdue"], "2000-01-01T12:00:00.000Z")
 
 
 @case

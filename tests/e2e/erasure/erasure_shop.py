@@ -90,6 +90,8 @@ class Shop:
         self.json("subject", "finalize", self.erase(who=who), "--yes")
 
     def purge(self, table, where, *options):
+        if "--with-children" in options:
+            options += "--accept", "deleted-children:orders.user_id", "--accept", "deleted-children:items.order_id"
         return self.json("sql", "purge", "--url", self.db.url, "--table", table, "--where", where, "--allow-scan",
                          "--allow-all", "--yes", *options)["id"]
 

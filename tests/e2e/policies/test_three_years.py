@@ -75,7 +75,7 @@ class Application:
     def __init__(self, path, model, dice):
         self.path, self.model, self.dice, self.ids = path, model, dice, itertools.count(1)
         for table in TABLES:
-            owner = "INTEGER REFERENCES orders (id)" if table == "lines" else "INTEGER"
+            owner = "INTEGER NOT NULL REFERENCES orders (id)" if table == "lines" else "INTEGER"
             self.sql(f"CREATE TABLE {table} (id INTEGER PRIMARY KEY, at TEXT, owner {owner}, detail TEXT)")
         self.sql("CREATE INDEX lines_of_order ON lines (owner)")
 

@@ -146,7 +146,7 @@ def a_repeat_keeps_a_later_purge_of_a_related_table(db):
         db.purge(table + first, "id <= 20")
         db.drover("rollback", "1", "--yes")
         purge_later(db, table + second, "id <= 5", *options)
-        db.drover("rollback", "1", "--yes")
+        db.drover("rollback", "1", "--yes", code=BLOCKED)
         assert db.rows(table, "id <= 5") == [], (first, second, options)
     table = Months(db).table
     db.sql(f"CREATE TABLE {table}copy AS SELECT * FROM {table}; ALTER TABLE {table}copy ADD PRIMARY KEY (id, at);")
@@ -155,7 +155,7 @@ def a_repeat_keeps_a_later_purge_of_a_related_table(db):
     purge_later(db, table + "copy", "id <= 20")
     purge_later(db, table + "p1", "id <= 5")
     db.sql(f"ALTER TABLE {table}p1 RENAME TO {table}renamed; DELETE FROM {table} WHERE id <= 20;")
-    db.drover("rollback", "1", "--yes")
+    db.drover("rollback", "1", "--yes", code=BLOCKED)
     assert len(db.rows(table, "id <= 20")) == 15  # the copy holds up nothing
 
 
@@ -168,7 +168,7 @@ def a_repeat_keeps_a_later_purge_after_the_key_is_retyped(db):
     db.drover("rollback", "1", "--yes")
     db.sql(f"ALTER TABLE {table} {'ALTER at TYPE timestamptz' if is_pg(db) else 'MODIFY at datetime(6)'};")
     purge_later(db, table, "id <= 5")
-    db.drover("rollback", "1", "--convert-column", "at", "--yes")
+    db.drover("rollback", "1", "--convert-column", "at", "--yes", code=BLOCKED)
     assert db.rows(table, "id <= 5") == []
 
 

@@ -145,7 +145,7 @@ def a_few_rows_that_several_indexes_find_do_not_cost_the_table(db):
     db.sql(f"DROP INDEX either_x {'ON either' * (db.kind in INNODB)}; CREATE INDEX either_y ON either (at, tenant);")
     for selection in ("--where", "tenant = 9"), ("--where", "tenant = 9 OR note = 'y'"):
         must("--allow-scan" in db.drover("sql", "purge", "--url", db.url, "--table", "either", *selection, "--yes",
-                                         code=REFUSED), selection)
+                                         code=REFUSED, fault="plan.light_scan=limit:100"), selection)
     db.drover("rollback", "1", "--yes")
     same(db.number("SELECT count(*) FROM either"), 59723)
 

@@ -13,17 +13,19 @@ constexpr int DEPTH_MAX = 64;
 struct fields {
     uint32_t count;
     const char *name[FIELDS_MAX]; /* borrowed from the query */
+    bool is_tested[FIELDS_MAX];   /* the expression asks for its $type, as that of a mask does */
 };
 
-static void note_path(struct fields *f, const char *path)
+static void note_path(struct fields *f, const char *path, bool is_tested)
 {
-    for (uint32_t i = 0; i < f->count; i++) {
-        if (strcmp(f->name[i], path) == 0) {
-            return;
-        }
+    uint32_t i = 0;
+    while (i < f->count && strcmp(f->name[i], path) != 0) {
+        i++;
     }
-    if (f->count < FIELDS_MAX) {
-        f->name[f->count++] = path;
+    if (i < FIELDS_MAX) {
+        f->count += i == f->count;
+        f->name[i] = path;
+        f->is_tested[i] |= is_tested;
     }
 }
 
@@ -37,7 +39,7 @@ static void find_paths(bson_iter_t *it, bool is_in_expr, unsigned depth, struct 
             continue;
         }
         if (is_in_expr && text[0] == '$' && text[1] != '$' && text[1] != '\0') {
-            note_path(f, text + 1);
+            note_path(f, text + 1, strcmp(key, "$type") == 0);
         } else if ((BSON_ITER_HOLDS_DOCUMENT(it) || BSON_ITER_HOLDS_ARRAY(it)) &&
                    bson_iter_recurse(it, &child)) {
             find_paths(&child, is_in_expr || strcmp(key, "$expr") == 0, depth + 1, f);
@@ -55,6 +57,9 @@ enum dr_code mongodb_warn_of_missing(struct mongodb_store *s,
         find_paths(&it, false, 0, &f);
     }
     for (uint32_t i = 0; i < f.count; i++) {
+        if (f.is_tested[i]) {
+            continue;
+        }
         char number[32];
         struct mongodb_use use = {};
         struct mongodb_count_request lacking = *request;
