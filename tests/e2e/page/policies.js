@@ -16,7 +16,7 @@ sql('shop.db', `${table('sessions', 1000)} ${table('events', 500)} ${table('orde
   INSERT INTO users SELECT value, 'person' || value || '@example.com' FROM generate_series(1, 9); INSERT INTO notes SELECT id, id FROM users`);
 const rowsOf = name => Number(sql('shop.db', `SELECT count(*) FROM ${name}`));
 
-const policy = (name, age, more) => ({store, table: name, older_than: {column: 'at', age}, schedule: '15 3 29 2 *', ...more});
+const policy = (name, age, more) => ({store, table: name, older_than: {column: 'at', age, timezone: 'UTC'}, schedule: '15 3 29 2 *', ...more});
 const policies = {
   'old-sessions': policy('sessions', '90d', {description: 'Sessions that have expired', timezone: 'Europe/Berlin'}),
   'old-events': policy('events', '60d', {where: 'user_id <> 1'}),
@@ -145,7 +145,7 @@ await travel({
     assert.equal(Object.values(actions).reduce((sum, action) => sum + action.items, 0), 860);
     assert.deepEqual(totals, {runs: 4, missed: 0, succeeded: 3, failed: 1, unfinished: 0, rolled_back: 0, items: 860, held: 20});
     assert.deepEqual([report.exceptions[0].policy, report.approvals[0].approved_by, report.legal_holds[0].name], [ODD, 'api:kim-admin', 'case-17']);
-    assert.deepEqual(report.changes[0].changed.older_than.after, {column: 'at', age: '30d'});
+    assert.deepEqual(report.changes[0].changed.older_than.after, {column: 'at', age: '30d', timezone: 'UTC'});
     const earlier = await daemon.json('/policies/report?from=2020-01-01&to=2020-01-31T10%3A00%2B01%3A00');
     assert.deepEqual([earlier.totals.runs, earlier.legal_holds], [0, []]);
     await visit('policies');
