@@ -112,6 +112,7 @@ class Trial:
         self.dir = os.path.join(bench.place, "trial")
         shutil.rmtree(self.dir, ignore_errors=True)
         shutil.copytree(bench.pristine, self.dir)
+        self.is_copy = False
         self.data = os.path.join(self.dir, "data")
         self.job = os.path.join(self.dir, "job.json")
         with open(self.job, "w", encoding="utf-8") as f:
@@ -158,6 +159,7 @@ class Trial:
         if os.path.exists(done):
             shutil.rmtree(self.dir)
             shutil.copytree(done, self.dir)
+            self.is_copy = True
             return
         self.run_once()
         shutil.copytree(self.dir, done)
@@ -202,7 +204,8 @@ class Trial:
             raise Failed("the neighbour was touched by the rollback")
 
     def rollback_args(self):
-        return ["rollback", "1", "--yes"]
+        same_file = ["--url", f"sqlite:{self.dir}/cluster.db", "--same-database"] * self.is_copy
+        return ["rollback", "1", "--yes", *same_file]
 
 
 def learn_points(bench, kind):

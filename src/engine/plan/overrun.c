@@ -2,9 +2,9 @@
 /* Implements engine/plan/overrun.h. */
 #include "engine/plan/overrun.h"
 
-#include "base/words.h"
 #include "engine/plan/nightly.h"
 #include "engine/plan/plan_private.h"
+#include "sql/text/traits.h"
 
 static uint64_t share_of(uint64_t items, double drift)
 {
@@ -26,8 +26,10 @@ uint64_t dr_overrun_of_estimate(uint64_t items, double drift)
 static bool has_counted_rows(const struct dr_plan *p)
 {
     const struct dr_request *r = p->request;
-    return dr_starts_with(r->kind_name, "sql.") && !r->is_erasing && p->is_estimate_known &&
-           !p->is_upper_bound && !p->is_shared && !dr_json_get_flag(p->facts, "approximate");
+    const bool is_sql_job =
+        r->kind->has_own_database && r->source_op == 0 && dr_sql_traits_of(r->store_url) != nullptr;
+    return is_sql_job && !r->is_erasing && p->is_estimate_known && !p->is_upper_bound &&
+           !p->is_shared && !dr_json_get_flag(p->facts, "approximate");
 }
 
 /* A subquery's table may be emptied after the plan has made

@@ -57,6 +57,7 @@ NOT_FOLLOWED = {
         "sql/table/outline.c": "--database",
     },
     "it takes a cluster, a second database or a server with special settings": {
+        "sql/walk/sight.c": "allow_row_security",
         "adapters/manticore/command.c": "--remove",
         "adapters/opensearch/capability.c": "--drop-indices --irreversible",
         "adapters/qdrant/description/purge.c": "irreversible",

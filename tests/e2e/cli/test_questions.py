@@ -106,7 +106,8 @@ def a_held_drop_is_not_called_permanent(s):
     held, at_once = (s.answer("", f"{drop} {hold}", code=REFUSED) for hold in ("7d", "0s"))
     assert "drover rollback" in held and not re.search("NONE|permanent", held), held
     (s.folder / "job").write_text(json.dumps({"kind": "sql.purge", "store": "sqlite:app.db", "table": "events",
-                                              "mode": "drop", "irreversible": True, "hold_until": 1700000000000}))
+                                              "mode": "drop", "irreversible": True, "hold_until": 1700000000000,
+                                              "accept": ["no-grace-period:main.events"]}))
     for said in at_once, s.answer("", "run job", code=REFUSED):
         assert "NONE" in said and "permanent" in said, said
 

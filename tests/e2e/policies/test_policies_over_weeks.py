@@ -41,16 +41,16 @@ HELD_OWNER, WAIT_S, LIVE_ITEMS_MAX = 3, 300, 20
 POLICIES = """defaults: {schedule: "15 3 * * *", timezone: Europe/Berlin, run_time: 2h, archive_days: 14,
            tuning: {batch_items_max: 10}}
 policies:
-  sessions: {store: shop, table: sessions, older_than: {column: at, age: 7d}, schedule: "30 2 * * *"}
-  orders: {store: shop, table: orders, older_than: {column: at, age: 1mo}, with_children: true}
+  sessions: {store: shop, table: sessions, older_than: {column: at, timezone: UTC, age: 7d}, schedule: "30 2 * * *"}
+  orders: {store: shop, table: orders, older_than: {column: at, timezone: UTC, age: 1mo}, with_children: true}
   events:
     store: tracker
     table: events
-    older_than: {column: at, age: DEFAULT_AGE, tenant: owner, ages: {1: 3d, 2: forever}}
+    older_than: {column: at, timezone: UTC, age: DEFAULT_AGE, tenant: owner, ages: {1: 3d, 2: forever}}
   builds: {store: tracker, table: builds, keep_newest: {count: 5, per: owner, by: at}}
   logs: {store: logs, database: app, collection: logs, older_than: {field: at, age: 6d}, filter: {owner: {$ne: 0}}}
   carts: {store: cache, match: ["cart:*"], older_than: {field: at, age: 4d}}
-  broken: {store: shop, table: missing, older_than: {column: at, age: 1d}}
+  broken: {store: shop, table: missing, older_than: {column: at, timezone: UTC, age: 1d}}
 """
 
 

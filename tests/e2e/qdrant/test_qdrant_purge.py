@@ -349,13 +349,14 @@ def strict_mode_limits_the_batches_and_the_plan(s):
     s.purge(code=REFUSED)
     s.index("tenant", "keyword")
     s.purge(chosen={"must": [{"key": "tenant", "match": {"any": ["acme", "other"]}}]}, code=REFUSED)
-    assert "filter_max_conditions" in s.purge("--dry-run").stdout
-    s.purge()
+    assert "filter_max_conditions" in s.purge("--dry-run", code=REFUSED).stderr
+    decided = "--accept", f"not-checked-again:{s.name}"
+    s.purge(*decided)
     assert s.erased() == 10
     s.roll_back()
     moved = {**before[None, 0], "payload": {"tenant": "new owner"}}
     s.once("POST", "/points", lambda _: s.put([moved]))
-    assert json.loads(s.purge("--irreversible", "--json").stdout)["items"]["done"] == 9
+    assert json.loads(s.purge("--irreversible", "--json", *decided).stdout)["items"]["done"] == 9
     s.strict()
     assert s.points() == {**without_acme(before), (None, 0): moved}
 

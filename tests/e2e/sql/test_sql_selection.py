@@ -458,7 +458,8 @@ def the_roles_settings_apply(db):
     db.sql("CREATE SCHEMA tools; CREATE FUNCTION tools.day_of(date) RETURNS date LANGUAGE sql AS 'SELECT $1';")
     db.fill("dated", "id int PRIMARY KEY, day date", "n, date '2024-01-01' + n", 60)
     db.admin("ALTER ROLE drover SET DateStyle = 'German, DMY'; ALTER ROLE drover SET search_path = public, tools;")
-    purge_there_and_back(db, "dated", "day_of(day) < '01.02.2024'", wanted=set(range(1, 31)))
+    purge_there_and_back(db, "dated", "day_of(day) < '01.02.2024'", "--accept", "unchecked-rows:dated",
+                         wanted=set(range(1, 31)))
 
 
 if __name__ == "__main__":
