@@ -185,7 +185,7 @@ def a_server_that_loses_tags_is_refused_if_the_objects_have_some(s):
     same(len(s.versions()), 3)
     for name in s.versions():
         s.send("DELETE", name, query={"tagging": ""})
-    s.round_trip()
+    s.round_trip("--accept", "tags-lost")
 
 
 @case

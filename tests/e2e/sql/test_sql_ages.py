@@ -303,7 +303,7 @@ def the_newest_of_each_parent_stay(site):
         assert ids(site) == wanted, keys
         assert plan(site, keep_newest=newest, **keys)["nothing_due"]
     assert ids(site, "child") == wanted
-    run(site, keep_newest={"count": 4, "per": "ok", "by": "at"}, code=REFUSED)
+    run(site, keep_newest={"count": 4, "per": "ok", "by": "at"}, code=REFUSED, fault="plan.light_scan=limit:1")
 
 
 @case(*ALL)
