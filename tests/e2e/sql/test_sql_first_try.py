@@ -36,7 +36,7 @@ def the_index_of_the_first_plan_serves_later_runs(db):
     db.fill("audit", "id int PRIMARY KEY, kind int, at bigint", "n, 1, 1600000000 + n * 900000")
     backlog, night = ("--older-than", "90d", "--column", "at"), ("--where", "kind = 1 AND at < 1603000000")
     statement = re.search("CREATE INDEX[^;]*;", plan(db, "audit", *backlog))[0]
-    assert statement in plan(db, "audit", *night, code=REFUSED)
+    assert statement in plan(db, "audit", *night)
     db.sql(statement)
     assert "INDEX" not in plan(db, "audit", *backlog) + plan(db, "audit", *night)
 

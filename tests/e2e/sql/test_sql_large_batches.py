@@ -58,7 +58,7 @@ def one_row_that_is_too_large_names_the_limit(db):
     db.drover("work")
     same(len(db.rows("mails")), 10)
     limit(db, 32)
-    db.drover("rollback", "1", "--yes", code=BLOCKED)
+    db.drover("rollback", "1", "--yes", "--accept", "triggers-fire-again:drover.mails", code=BLOCKED)
     same(len(db.rows("mails")), 29)
     assert "max_binlog_cache_size" in db.drover("archive", "conflicts", "1")
     limit(db, 128)

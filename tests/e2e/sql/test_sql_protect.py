@@ -44,10 +44,10 @@ def the_name_of_the_database_protects(db):
 def a_pattern_that_matches_nothing_is_reported(db):
     create(db)
     config = protecting(db, "item?", "invoces", "elsewhere")
-    said = db.purge("invoices", "id = 1", *config)
+    said = db.purge("invoices", "id = 1", *config, code=REFUSED)
     assert "invoces" in said and "elsewhere" not in said, said
     for said in (db.drover("health", *config), db.drover("stores", "--connect", *config),
-                 db.purge("invoices", "id = 2", "--dry-run", *config)):
+                 db.purge("invoices", "id = 2", "--dry-run", "--accept", "unmatched-protect:invoces", *config)):
         assert "invoces" in said and "elsewhere" in said and "item?" not in said, said
 
 
