@@ -31,6 +31,9 @@ static void only_an_operation_that_has_ended_is_due(void **state)
     op.count[DR_S_UNDO_FAILED] = 0;
     op.count[DR_S_UNDONE] = 1;
     op.ended_at = 1;
+    assert_false(dr_registry_is_due(&op, 100)); /* it has the only copy of the rejected row */
+    op.items_misfit = 0;
+    op.status = DR_O_ROLLED_BACK;
     assert_true(dr_registry_is_due(&op, 100));
 }
 

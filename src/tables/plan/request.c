@@ -504,7 +504,10 @@ static const struct dr_option keys[] = {
     {.key = "fronts", .shown = 1, .traits = DR_KEY_IN_TARGET},
     {.key = "do", .shown = 1, .traits = DR_KEY_IN_TARGET},
     {.key = "undo", .shown = 1, .traits = DR_KEY_IN_TARGET},
-    {.key = "accept", .shown = 1, .traits = DR_KEY_IN_TARGET},
+    {.key = "accept",
+     .shown = 1,
+     .traits = DR_KEY_IN_TARGET | DR_KEY_PLAIN,
+     .safe_edit = DR_EDIT_FEWER_ITEMS},
     {},
 };
 
