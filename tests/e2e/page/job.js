@@ -75,6 +75,9 @@ await travel({
       await page.keyboard.type(text); // the space ticks "With children"
     }
     await page.keyboard.press('Enter');
+    await page.getByLabel('Go on with deleted-children:orders.customer_id').focus();
+    await page.keyboard.press('Space');
+    await page.keyboard.press('Enter');
     await see(/^Continue$/);
     await page.keyboard.press('Tab');
     await page.keyboard.press('Enter');
