@@ -105,6 +105,7 @@ class Bench:
 
 class Trial:
     """One cluster, one data folder, one operation."""
+    is_copy = False  # the files are a copy of those that the operation ran on
 
     def __init__(self, bench, kind="drop", irreversible=False):
         self.bench = bench
@@ -112,7 +113,6 @@ class Trial:
         self.dir = os.path.join(bench.place, "trial")
         shutil.rmtree(self.dir, ignore_errors=True)
         shutil.copytree(bench.pristine, self.dir)
-        self.is_copy = False
         self.data = os.path.join(self.dir, "data")
         self.job = os.path.join(self.dir, "job.json")
         with open(self.job, "w", encoding="utf-8") as f:
