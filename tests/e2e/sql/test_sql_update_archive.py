@@ -145,7 +145,8 @@ def a_rollback_follows_changed_columns(site):
              "ALTER TABLE goods DROP COLUMN other; ALTER TABLE goods ADD price_after int DEFAULT 5;")
     assert "label_after" not in site.drover("rollback", 1, "--yes", code=BLOCKED)
     same(site.rows("goods", "cost = id"), [])
-    site.drover("rollback", 1, "--yes", "--rename-column", "price=cost", "--drop-column", "label")
+    site.drover("rollback", 1, "--yes", "--rename-column", "price=cost", "--drop-column", "label",
+                "--accept", "retyped-column:public.goods.price", "--accept", "retyped-column:drover.goods.price")
     same(len(site.rows("goods", "cost = id AND price_after = 5")), 12)
 
 
