@@ -41,7 +41,11 @@ static enum dr_code list_tables(void *arg, json_t **out, struct dr_err *err)
 
 static enum dr_code change_table(void *arg, const json_t *entry, struct dr_err *err)
 {
-    return dr_cluster_change_section(arg, entry, err);
+    DR_AUTO(catalog) struct dr_catalog *cat = nullptr;
+    DR_AUTO(json) json_t *sealed = json_deep_copy(entry);
+    DR_TRY(dr_cluster_read(arg, nullptr, &cat, err));
+    DR_TRY(dr_table_seal_entry(dr_catalog_section(cat), sealed, err));
+    return dr_cluster_change_section(arg, sealed, err);
 }
 
 void dr_cluster_port(struct dr_cluster *c, struct dr_catalog_port *out)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Writes DIR/tables/NAME.json for each sharded table: {"v", "log_index", "record", "urls"}. The
- * URLs may hold passwords, so the files have mode 0600.
+ * URLs may hold passwords of earlier releases, which are not sealed, so the files have mode 0600.
  *
  * The files only mirror the log. Each carries the index of its change, so replaying the log does
  * not set it back. A dropped table leaves UUID.dropped with that index, until a snapshot includes
@@ -230,8 +230,9 @@ static enum dr_code restore_urls(const json_t *file, const char *path, struct dr
 {
     const json_t *nodes = json_object_get(json_object_get(file, "record"), "nodes");
     for (size_t i = 0; i < json_array_size(nodes); i++) {
-        json_t *url = json_array_get(json_object_get(file, "urls"), i);
-        if (!json_is_string(url) || json_object_set(json_array_get(nodes, i), "url", url) != 0) {
+        const char *stored = json_string_value(json_array_get(json_object_get(file, "urls"), i));
+        DR_AUTO(free) char *url = stored != nullptr ? table_open_url(stored) : nullptr;
+        if (json_object_set_new(json_array_get(nodes, i), "url", json_string(url)) != 0) {
             return dr_fail(err, DR_CORRUPT, "%s: the URL of a node is missing", path);
         }
     }

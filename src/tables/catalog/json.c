@@ -61,8 +61,9 @@ static json_t *show_nodes(const struct dr_table_info *t, bool with_secrets)
     json_t *list = json_array();
     for (uint32_t i = 0; list != nullptr && i < t->node_count; i++) {
         const struct dr_table_node *n = &t->node[i];
+        DR_AUTO(free) char *url = table_open_url(n->url);
         dr_json_push(&list, json_pack("{s:s, s:o, s:b, s:b, s:o*, s:o*}", "name", n->name, "url",
-                                      show_url(t->engine, n->url, with_secrets), "leaving",
+                                      show_url(t->engine, url, with_secrets), "leaving",
                                       (int)n->is_leaving, "coming", (int)n->is_coming, "down",
                                       n->is_down ? json_true() : nullptr, "front",
                                       n->is_front ? json_true() : nullptr));

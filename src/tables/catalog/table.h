@@ -97,6 +97,9 @@ const struct dr_table_info *dr_table_set_find(const struct dr_table_set *set, co
  * "nodes":[{"name","url","leaving","coming"}],"shards":[{"shard":0,"table":"users_s0",
  * "holders":[names]}]}. URLs without secrets unless `with_secrets`. NULL if a text is not UTF-8. */
 json_t *dr_table_to_json(const struct dr_table_info *t, bool with_secrets);
+/* Seals the passwords in an entry that is about to be proposed (base/sealed_url.h). May block. */
+DR_MUST enum dr_code dr_table_seal_entry(const struct dr_table_set *set, json_t *entry,
+                                         struct dr_err *err);
 /* Answers of the API, without secrets: {"tables": [one line each]}, NULL if a text is not UTF-8. */
 json_t *dr_table_set_summary(const struct dr_table_set *set);
 /* Where the rows with these ids are: [{"id","shard","table","holders":[{"node","url"}],"version"}].

@@ -71,3 +71,6 @@ void dr_table_set_encode(const void *state, struct dr_str *s);
 DR_MUST enum dr_code dr_table_set_decode(const json_t *list, void **out, struct dr_err *err);
 DR_MUST enum dr_code dr_table_write_files(const char *dir, bool is_restore, const void *before,
                                           const void *after, uint64_t index, struct dr_err *err);
+
+/* A stored URL with its password, or with *** if the key is missing. Free it with dr_free. */
+char *table_open_url(const char *stored);

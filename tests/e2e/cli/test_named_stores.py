@@ -14,7 +14,7 @@ import paths  # noqa: F401
 from client_lib import Folder
 from sql_site import Site
 import redis_site
-from harness import ALL, DROVER, INPUT, KILLED, REFUSED, ask, case, run_cases, run_drover, wait_for
+from harness import ALL, DROVER, INPUT, KILLED, REFUSED, STORE, ask, case, run_cases, run_drover, wait_for
 
 HERE = ("mariadb", "postgres")
 
@@ -190,6 +190,24 @@ def without_the_key_a_store_or_a_url_gives_the_password(s):
     assert "--url" in s.said, s.said
     s.drover("rollback", "1", "--yes", "--url", s.url)
     assert s.count() == 300 and not s.files_with_password()
+
+
+@case("postgres")
+def the_passwords_of_nodes_are_sealed_in_the_catalog(s):
+    s.admin("CREATE DATABASE s1 OWNER drover; CREATE DATABASE s2 OWNER drover;")
+    east, west = (s.url.rsplit("/", 1)[0] + "/" + database for database in ("s1", "s2"))
+    s.name()
+    s.variables = {"XDG_CONFIG_HOME": str(s.top / "lost")}
+    s.drover("table", "create", "users", "--columns", "id int PRIMARY KEY", "--shards", "2", "--rf", "1", "--node",
+             east, "--yes")
+    s.drover("table", "rebalance", "users", "--add", west, "--grace-period", "0s", "--yes")
+    s.drover("table", "route", "users", "7")
+    assert "sealed" not in s.said and not s.files_with_password()
+    shutil.rmtree(s.top / "lost")
+    s.drover("table", "reshard", "users", "--shards", "3", "--grace-period", "0s", "--yes", code=STORE)
+    assert "password.key" in s.said, s.said
+    s.name(east=east, west=west)
+    s.drover("table", "reshard", "users", "--shards", "3", "--grace-period", "0s", "--yes")
 
 
 @case("postgres")
