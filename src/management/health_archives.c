@@ -20,6 +20,7 @@
 #include "engine/expiry/expiry.h"
 #include "engine/import/import.h"
 #include "engine/legal/legal_hold.h"
+#include "engine/operation/cause.h"
 #include "engine/operation/steer.h"
 #include "management/health_private.h"
 #include "management/health_rotation.h"
@@ -44,8 +45,10 @@ static const struct {
     [DAMAGED] = {"damaged_archives", true,
                  "drover archive verify OPERATION lists the files; restore them from a backup. "
                  "drover health --recover writes a lost manifest again"},
-    [OVERDUE] = {"overdue_archives", false,
-                 "check that the clock is right, then drover archive expire --due removes them"},
+    [OVERDUE] =
+        {"overdue_archives", false,
+         "check that the clock is right, then drover archive expire --due removes them. If "
+         "a rollback has left items out, repeat it, or run drover archive expire OPERATION"},
     [ORPHANED] = {"orphaned_archives", false,
                   "the state does not know these, so drover never removes them; "
                   "drover archive import PATH makes them known again, or delete them yourself"},
@@ -226,6 +229,14 @@ static bool may_expire(const struct look *l, const struct dr_op *op)
            dr_legal_hold_guard_archive(l->queue, op, nullptr) != DR_REFUSED;
 }
 
+/* Nothing removes such an archive, so a person must be told. */
+static bool is_kept_past_its_time(const struct look *l, const struct dr_op *op)
+{
+    return dr_cause_keeps_archive(op) && op->archive_until > 0 &&
+           op->archive_until <= l->now - grace_ms &&
+           dr_legal_hold_guard_archive(l->queue, op, nullptr) != DR_REFUSED;
+}
+
 static void tell_overdue(struct look *l, const struct dr_op *op,
                          const struct dr_archive_location *location)
 {
@@ -240,8 +251,8 @@ static enum dr_code judge_archive(struct look *l, const struct dr_op *op,
 {
     const bool is_kept = op->archive_until != 0 && !op->is_archive_expired;
     const bool is_due = may_expire(l, op);
-    const bool is_late =
-        op->is_archive_expired || (is_due && dr_registry_is_due(op, l->now - grace_ms));
+    const bool is_late = op->is_archive_expired || is_kept_past_its_time(l, op) ||
+                         (is_due && dr_registry_is_due(op, l->now - grace_ms));
     if (v->unknown_segments > 0 || (!is_kept && v->found.count > 0 && !has_own_segment(v))) {
         add_detail(l, ORPHANED, describe_folder(&v->location));
     }
@@ -339,6 +350,9 @@ static enum dr_code judge_listed(struct look *l, const struct dr_op *op,
     }
     if (e->is_locked) {
         add_detail(l, LOCKED, describe_folder(&f->location));
+    }
+    if (is_kept_past_its_time(l, op)) {
+        tell_overdue(l, op, &f->location);
     }
     return DR_OK;
 }

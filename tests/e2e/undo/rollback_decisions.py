@@ -146,6 +146,8 @@ def conflicts_are_no_success_and_keep_the_archive(db):
     assert (status(db)["cause"], status(db)["kept_as_incomplete"]) == ("incomplete", True)
     run_drover(db.data, "archive", "expire", "--due", variables=later(33))
     assert not status(db)["archive_expired"]
+    assert "overdue_archives" not in run_drover(db.data, "health").stdout
+    assert "overdue_archives" in run_drover(db.data, "health", variables=later(33)).stdout
     db.sql("DELETE FROM taken WHERE id = 2;")
     db.drover("rollback", "1", "--yes")
     assert status(db)["cause"] is None and len(db.rows("taken", "v = id")) == 9
