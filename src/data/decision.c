@@ -3,14 +3,21 @@
 #include "data/decision.h"
 
 #include "base/secret.h"
+#include "base/shell.h"
 #include "base/str.h"
 #include "data/consent.h"
 
 constexpr size_t TEXT_BYTES = 4096;
 
-static char *make_name(const char *topic, const char *subject)
+char *dr_decision_name(const char *topic, const char *subject)
 {
     return subject == nullptr ? dr_strdup(topic) : dr_asprintf("%s:%s", topic, subject);
+}
+
+void dr_decision_add_option(struct dr_str *command, const char *name)
+{
+    dr_str_add(command, " --accept ");
+    dr_shell_add_word(command, name);
 }
 
 void dr_require_decision(struct dr_warnings *list, enum dr_loss_code code, const char *topic,
@@ -22,7 +29,7 @@ void dr_require_decision(struct dr_warnings *list, enum dr_loss_code code, const
     (void)dr_secret_vformat(text, sizeof text, fmt, args);
     va_end(args);
 
-    DR_AUTO(free) char *name = make_name(topic, subject);
+    DR_AUTO(free) char *name = dr_decision_name(topic, subject);
     struct dr_warning decision = {.code = (enum dr_warning_code)code, .accept = name};
     dr_cited_take(&decision.cited, text);
     dr_warn_again(list, &decision, "%s", text);
@@ -44,7 +51,7 @@ json_t *dr_decision_json(enum dr_loss_code code, const char *topic, const char *
 
 bool dr_decision_is_recorded(const json_t *job, const char *topic, const char *subject)
 {
-    DR_AUTO(free) char *name = make_name(topic, subject);
+    DR_AUTO(free) char *name = dr_decision_name(topic, subject);
     return dr_json_lists(json_object_get(job, "accept"), name);
 }
 

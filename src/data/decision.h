@@ -15,7 +15,12 @@
 #pragma once
 
 #include "base/err.h"
+#include "base/str.h"
 #include "data/warning.h"
+
+char *dr_decision_name(const char *topic, const char *subject); /* free it with dr_free */
+/* Appends " --accept NAME" as a shell takes it. */
+void dr_decision_add_option(struct dr_str *command, const char *name);
 
 /* The sentence says what would happen, and what else the user can do. */
 void dr_require_decision(struct dr_warnings *list, enum dr_loss_code code, const char *topic,

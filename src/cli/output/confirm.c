@@ -25,9 +25,31 @@ bool dr_cli_has_terminal(const struct dr_cli *c)
     return c->served != nullptr ? c->served->has_terminal : isatty(STDIN_FILENO) != 0;
 }
 
+/* At the end of the input, the answer is empty. */
+static const char *read_answer(char answer[ANSWER_BYTES])
+{
+    if (fgets(answer, ANSWER_BYTES, stdin) == nullptr) {
+        (void)fputc('\n', stderr);
+        return "";
+    }
+    answer[strcspn(answer, "\r\n")] = '\0';
+    return answer;
+}
+
+static bool is_yes(const char *answer)
+{
+    return strcasecmp(answer, "y") == 0 || strcasecmp(answer, "yes") == 0;
+}
+
+bool dr_cli_read_yes(void)
+{
+    char line[ANSWER_BYTES];
+    return is_yes(read_answer(line));
+}
+
 enum dr_code dr_cli_ask(struct dr_cli *c, json_t *question, struct dr_err *err)
 {
-    char answer[ANSWER_BYTES];
+    char line[ANSWER_BYTES];
     const char *typed = dr_args_text(c->args, "table", dr_args_text(c->args, "collection", ""));
     DR_AUTO(json) json_t *shown = dr_question_show(question, typed);
     const char *what = dr_json_get_string(shown, "text");
@@ -51,18 +73,16 @@ enum dr_code dr_cli_ask(struct dr_cli *c, json_t *question, struct dr_err *err)
     } else {
         (void)fprintf(stderr, "%s Type %s to go on: ", what, wanted);
     }
-    if (fgets(answer, sizeof answer, stdin) == nullptr) {
-        (void)fputc('\n', stderr);
-        return dr_fail(err, DR_REFUSED, "not confirmed; nothing was done");
-    }
-    answer[strcspn(answer, "\r\n")] = '\0';
-    if (dr_json_lists(json_object_get(shown, "answers"), answer) ||
-        (is_yes_no && (strcasecmp(answer, "y") == 0 || strcasecmp(answer, "yes") == 0))) {
+    const char *answer = read_answer(line);
+    const bool is_listed =
+        answer[0] != '\0' && dr_json_lists(json_object_get(shown, "answers"), answer);
+    if (is_listed || (is_yes_no && is_yes(answer))) {
         return DR_OK;
     }
-    return is_yes_no ? dr_fail(err, DR_REFUSED, "not confirmed; nothing was done")
-                     : dr_fail(err, DR_REFUSED,
-                               "not confirmed: that is not \"%s\"; nothing was done", wanted);
+    if (is_yes_no || feof(stdin)) {
+        return dr_fail(err, DR_REFUSED, "not confirmed; nothing was done");
+    }
+    return dr_fail(err, DR_REFUSED, "not confirmed: that is not \"%s\"; nothing was done", wanted);
 }
 
 enum dr_code dr_cli_confirm(struct dr_cli *c, const char *what, const char *target,

@@ -3,16 +3,12 @@
  * and the command starts again with them, so it does just what the printed command would do. Main
  * thread. */
 #include <stdio.h>
-#include <string.h>
-#include <strings.h>
 #include <unistd.h>
 
-#include "base/shell.h"
 #include "cli/options/reword.h"
 #include "cli/output/decide.h"
 #include "cli/output/output.h"
-
-constexpr size_t ANSWER_BYTES = 64;
+#include "data/decision.h"
 
 static bool is_remark(const json_t *refusal)
 {
@@ -45,17 +41,6 @@ bool dr_cli_can_ask_decisions(const struct dr_cli *c)
     return count > 0;
 }
 
-static bool read_yes(void)
-{
-    char answer[ANSWER_BYTES];
-    if (fgets(answer, sizeof answer, stdin) == nullptr) {
-        (void)fputc('\n', stderr);
-        return false;
-    }
-    answer[strcspn(answer, "\r\n")] = '\0';
-    return strcasecmp(answer, "y") == 0 || strcasecmp(answer, "yes") == 0;
-}
-
 /* Appends the words to `words`, and to `shown` as a shell takes them. */
 static void add_option(const struct dr_cli *c, const json_t *refusal, json_t *words,
                        struct dr_str *shown)
@@ -63,12 +48,12 @@ static void add_option(const struct dr_cli *c, const json_t *refusal, json_t *wo
     const char *name = option_of(c, refusal)->name;
     const char *decision = dr_json_get_text(refusal, "accept");
     (void)json_array_append_new(words, json_sprintf("--%s", name));
-    dr_str_addf(shown, " --%s", name);
-    if (decision != nullptr) {
-        (void)json_array_append_new(words, json_string(decision));
-        dr_str_addc(shown, ' ');
-        dr_shell_add_word(shown, decision);
+    if (decision == nullptr) {
+        dr_str_addf(shown, " --%s", name);
+        return;
     }
+    (void)json_array_append_new(words, json_string(decision));
+    dr_decision_add_option(shown, decision);
 }
 
 json_t *dr_cli_ask_decisions(const struct dr_cli *c, const struct dr_cited_keys *cited)
@@ -91,7 +76,7 @@ json_t *dr_cli_ask_decisions(const struct dr_cli *c, const struct dr_cited_keys 
         }
         dr_str_add(&question, "? [y/N]: ");
         dr_cli_write(dr_str_text(&question), stderr);
-        if (!read_yes()) {
+        if (!dr_cli_read_yes()) {
             dr_cli_print_error("not decided; nothing was changed");
             return nullptr;
         }

@@ -10,6 +10,7 @@
 #include "cli/options/reword.h"
 #include "cli/output/decide.h"
 #include "cli/output/output.h"
+#include "data/decision.h"
 #include "engine/job/refusals.h"
 #include "engine/operation/show.h"
 
@@ -63,8 +64,7 @@ void dr_cli_note_line(struct dr_cli *c, int argc, const char *const *argv)
 static void add_acceptance(const json_t *refusal, struct dr_str *options)
 {
     if (dr_json_get_text(refusal, "accept") != nullptr) {
-        dr_str_add(options, " --accept ");
-        dr_shell_add_word(options, dr_json_get_text(refusal, "accept"));
+        dr_decision_add_option(options, dr_json_get_text(refusal, "accept"));
     }
 }
 

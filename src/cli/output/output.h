@@ -64,6 +64,7 @@ DR_MUST enum dr_code dr_cli_confirm(struct dr_cli *c, const char *what, const ch
                                     struct dr_err *err);
 /* The same for a QUESTION of engine/operation/question.h. */
 DR_MUST enum dr_code dr_cli_ask(struct dr_cli *c, json_t *question, struct dr_err *err);
+bool dr_cli_read_yes(void); /* reads the answer to a question that the caller has printed */
 /* Prints the warnings of a plan's summary, also with --quiet. Only a terminal gets the hints. */
 void dr_cli_warn_of_plan(const struct dr_cli *c, const json_t *summary, const char *prefix);
 /* The question about an operation. */

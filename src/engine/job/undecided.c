@@ -4,7 +4,6 @@
 
 #include <inttypes.h>
 
-#include "base/shell.h"
 #include "data/decision.h"
 #include "engine/operation/stored.h"
 #include "engine/plan/warnings.h"
@@ -16,8 +15,7 @@ enum dr_code dr_undecided_fail(int64_t op_id, const struct dr_warnings *list, st
     DR_AUTO(str) struct dr_str options = {}, dangers = {};
     for (const struct dr_warning *w = dr_warnings_first(list); w != nullptr; w = w->next) {
         if (dr_decision_is_open(w)) {
-            dr_str_add(&options, " --accept ");
-            dr_shell_add_word(&options, w->accept);
+            dr_decision_add_option(&options, w->accept);
             dr_str_addf(&dangers, "; %s", w->text);
         }
     }

@@ -41,8 +41,8 @@ void sql_rows_require_decision(struct sql_run *r, struct sql_target *t,
 {
     const char *subject =
         column == nullptr ? t->shown : dr_sql_format(&r->x, "%s.%s", t->shown, column);
-    sql_rows_require_named(r, t, restore, dr_sql_format(&r->x, "%s:%s", topic, subject), column,
-                           text);
+    DR_AUTO(free) char *name = dr_decision_name(topic, subject);
+    sql_rows_require_named(r, t, restore, name, column, text);
 }
 
 /* ---- columns ---- */
