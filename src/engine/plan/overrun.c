@@ -56,6 +56,5 @@ void plan_tell_overrun(struct dr_plan *p)
     if (limit == 0) {
         limit = dr_overrun_of_estimate(p->estimated, p->request->drift);
     }
-    dr_plan_add_scope(p, "overrun", "pauses if it finds more than %s",
-                      dr_plan_count_text(p, limit));
+    dr_plan_add_scope(p, "overrun", "pauses above %s", dr_plan_count_text(p, limit));
 }

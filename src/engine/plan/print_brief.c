@@ -30,8 +30,8 @@ constexpr int LAST_LINE_WORDS = 5;
 
 static bool is_detail(const struct dr_plan *p, const json_t *line)
 {
-    static const char *const labels[] = {"selected at", "evaluated as", "checked again", "as of",
-                                         "archive",     "rehearsal",    "overrun"};
+    static const char *const labels[] = {"selected at", "evaluated as", "checked again",
+                                         "as of",       "archive",      "rehearsal"};
     const char *label = dr_json_get_text(line, "label");
     for (size_t i = 0; i < sizeof labels / sizeof labels[0]; i++) {
         if (strcmp(labels[i], label) == 0) {
