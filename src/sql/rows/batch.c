@@ -412,7 +412,9 @@ enum dr_code dr_sql_batch_rehearse(struct dr_sql_batch *b, bool fires, struct dr
             (row->outcome == DR_ROW_REJECTED && row->reject.cause == DR_REJECT_TRIGGERED);
         if (is_back && row->outcome == DR_ROW_REJECTED && changed == nullptr) {
             changed = row->reject.reason;
-            dr_warn(check->warnings, DR_WARN_ABOUT_UNDO, "a row in a trial: %s", changed);
+            DR_TRY(dr_sql_trial_judge_change(b->range->collection, changed,
+                                             b->range->allows_triggers || !fires, check->warnings,
+                                             err));
         }
         if (is_back) {
             row->outcome = is_judged ? DR_ROW_SAME : DR_ROW_PENDING;

@@ -469,7 +469,8 @@ enum dr_code dr_sql_mask_apply(struct dr_sql_batch *b, bool is_locked, struct dr
     if (sql_rows_ok(&m.run) && m.target.obstacle != nullptr) {
         m.run.x.rc = dr_fail(&m.run.err, DR_REFUSED, "%s cannot be masked: %s", m.target.shown,
                              m.target.obstacle);
-    } else if (sql_rows_ok(&m.run) && m.target.fires && !b->range->allows_triggers) {
+    } else if (sql_rows_ok(&m.run) && !b->range->allows_triggers &&
+               dr_sql_table_needs_consent(m.target.table, DR_SQL_ON_UPDATE)) {
         m.run.x.rc = dr_fail(&m.run.err, DR_REFUSED,
                              "%s has got an UPDATE trigger since the plan was made; plan again",
                              m.target.shown);

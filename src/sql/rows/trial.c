@@ -119,7 +119,7 @@ static const char *find_plain_obstacle(const struct dr_sql_table *t, unsigned ev
         if (fires && g->is_ours && t->hypertable.time_column == nullptr) {
             return "drover's own triggers would copy the changes";
         }
-        if (fires && !g->is_ours && !has_consent) {
+        if ((dr_sql_trigger_guarded_events(g) & events) != 0 && !has_consent) {
             return "it would run triggers";
         }
     }
@@ -202,6 +202,19 @@ void dr_sql_trial_tell_loss(struct dr_sql_trial *trial, const char *table, const
         table, emptied);
     trial->doubt =
         dr_arena_printf(a, "a trigger deletes rows of %s, which no archive holds", emptied);
+}
+
+enum dr_code dr_sql_trial_judge_change(const char *table, const char *reason, bool allows_triggers,
+                                       struct dr_warnings *warnings, struct dr_err *err)
+{
+    if (!allows_triggers) {
+        return DR_REFUSE_WITHOUT(DR_CONSENT_TRIGGERS, err,
+                                 "%s: a row did not come back whole in a trial: %s; set "
+                                 "‹allow_triggers›: true to accept that",
+                                 table, reason);
+    }
+    dr_warn(warnings, DR_WARN_ABOUT_UNDO, "a row of %s in a trial: %s", table, reason);
+    return DR_OK;
 }
 
 bool dr_sql_trial_is_veto(const struct dr_sqldb *db, enum dr_code rc)

@@ -21,6 +21,11 @@ DR_MUST enum dr_code dr_sql_trial_study(struct dr_sqldb *db, const struct dr_sql
 /* For one of trial->emptied that the job does not archive: warns, and sets trial->doubt. */
 void dr_sql_trial_tell_loss(struct dr_sql_trial *trial, const char *table, const char *emptied,
                             struct dr_warnings *warnings, struct dr_arena *a);
+/* For a row that has come back, but with a column that a trigger has changed: warns if the job
+ * allows triggers, and otherwise fails with DR_REFUSED. */
+DR_MUST enum dr_code dr_sql_trial_judge_change(const char *table, const char *reason,
+                                               bool allows_triggers, struct dr_warnings *warnings,
+                                               struct dr_err *err);
 /* Whether `rc`, the result of the last statement, is a trigger's refusal. */
 bool dr_sql_trial_is_veto(const struct dr_sqldb *db, enum dr_code rc);
 /* Turns that error, met by the job's own change, into DR_REFUSED. */

@@ -5,6 +5,7 @@
 #include "sql/select/roles.h"
 
 #include "sql/parse/facts.h"
+#include "sql/text/functions.h"
 
 #include <ctype.h>
 #include <string.h>
@@ -17,23 +18,9 @@
 
 constexpr int VIEWS_MAX = 16;
 
-/* MariaDB's catalog does not list built-in or loaded functions. Types stand here for CAST. */
-static const char steady_functions[] =
-    "abs adddate addtime against ascii avg bin_to_uuid binary bit_count cast ceil ceiling char "
-    "char_length character_length coalesce concat concat_ws conv convert convert_tz count crc32 "
-    "date date_add date_format date_sub datediff datetime day dayname dayofmonth dayofweek "
-    "dayofyear "
-    "decimal elt extract field find_in_set floor from_days from_unixtime greatest hex hour if "
-    "ifnull inet6_aton inet_aton inet_ntoa instr interval isnull json_contains json_contains_path "
-    "json_extract json_length json_type json_unquote json_valid json_value last_day lcase least "
-    "left length locate lower lpad ltrim makedate match max md5 mid min minute mod month nullif "
-    "octet_length position pow power quarter regexp_instr regexp_like regexp_replace regexp_substr "
-    "replace reverse right round row rpad rtrim second sha1 sha2 sign sqrt str_to_date strcmp "
-    "subdate substr substring substring_index subtime sum time time_to_sec timediff timestamp "
-    "timestampadd timestampdiff to_days to_seconds trim truncate ucase unhex unix_timestamp upper "
-    "uuid_to_bin week weekday year yearweek "
+static const char steady_functions[] = DR_SQL_PURE_FUNCTIONS
     /* Windows are judged by themselves, and only a view can still read the clock. */
-    "row_number rank dense_rank lag lead first_value last_value " DR_SQL_CLOCKS;
+    " row_number rank dense_rank lag lead first_value last_value " DR_SQL_CLOCKS;
 
 static bool is_at(const struct selection_text *t, long i, const char *words)
 {

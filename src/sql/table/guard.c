@@ -88,8 +88,9 @@ static void list_triggers(struct listing *l, const struct dr_sql_table *t)
                                        "purge the table that the rule writes to, if there is one",
                                        g->name));
         } else if (g->is_enabled && !g->is_ours) {
-            add(l, (struct dr_sql_obstacle){
-                       .kind = DR_OBSTACLE_TRIGGER, .text = g->name, .events = g->events});
+            add(l, (struct dr_sql_obstacle){.kind = DR_OBSTACLE_TRIGGER,
+                                            .text = g->name,
+                                            .events = dr_sql_trigger_guarded_events(g)});
         }
     }
 }

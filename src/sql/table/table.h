@@ -118,12 +118,17 @@ enum dr_sql_event : uint32_t {
     DR_SQL_ON_DELETE = 8,
     DR_SQL_ON_UPDATE = 16,
     DR_SQL_ON_TRUNCATE = 32,
+    DR_SQL_ON_MASK = 64, /* only for guards: the UPDATE is that of a mask */
 };
+
+/* What a trigger may change, from most to least. Stamps are times in its own row. */
+enum dr_sql_reach { DR_REACH_ANYWHERE, DR_REACH_OWN_ROW, DR_REACH_STAMPS, DR_REACH_NOTHING };
 
 /* A trigger or rule of the table, or a row trigger of one of its partitions. */
 struct dr_sql_trigger {
     const char *name;
     unsigned events; /* of enum dr_sql_event */
+    enum dr_sql_reach reach;
     bool is_enabled; /* it fires in an ordinary session */
     bool is_firm;    /* it cannot or must not be kept from firing during a restore */
     bool is_rule;
@@ -256,6 +261,9 @@ const char *dr_sql_table_zone_for(const struct dr_sqldb *db, const struct dr_sql
 /* Whether a foreign key of `t` refers to another table of that name, in any schema. */
 bool dr_sql_table_has_parent(const struct dr_sql_table *t, const char *name);
 bool dr_sql_table_fires_users(const struct dr_sql_table *t, unsigned events); /* not drover's */
+/* The events for which the trigger runs only with the job's consent. */
+unsigned dr_sql_trigger_guarded_events(const struct dr_sql_trigger *g);
+bool dr_sql_table_needs_consent(const struct dr_sql_table *t, unsigned events);
 const char *dr_sql_action_name(enum dr_sql_action action); /* "cascade", "set null"... */
 
 DR_MUST enum dr_code dr_sql_table_measure(struct dr_sqldb *db, struct dr_table_size *size,

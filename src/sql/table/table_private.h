@@ -53,6 +53,10 @@ void sql_table_read_storage(struct sql_reading *r);
 void sql_table_read_shard(struct sql_reading *r); /* shard.c */
 void sql_table_read_privileges(struct sql_reading *r);
 
+/* ---- reach.c ---- */
+/* `code` is the body of one of the table's triggers, or NULL if that is unknown. */
+enum dr_sql_reach sql_table_find_reach(const struct dr_sql_table *t, const char *code);
+
 /* ---- hidden.c ---- */
 void sql_table_look_for_hidden_cascade(struct sql_reading *r);
 void sql_table_look_for_hidden_triggers(struct sql_reading *r);

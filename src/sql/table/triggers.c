@@ -19,6 +19,14 @@ static unsigned read_events(struct sql_reading *r, const struct dr_value *v)
     return letter == 'I' ? DR_SQL_ON_INSERT : letter == 'U' ? DR_SQL_ON_UPDATE : DR_SQL_ON_DELETE;
 }
 
+/* SQLite's statement is cut to what follows its event. */
+static const char *read_code(struct sql_reading *r, const struct dr_value *v)
+{
+    const char *code = sql_table_text(r, v);
+    return r->table->dialect == DR_SQL_SQLITE ? dr_sql_scan_find(DR_SQL_SQLITE, code, "when begin")
+                                              : code;
+}
+
 static void add_name(struct sql_reading *r, const char **list, const char *name)
 {
     struct dr_str text = {};
@@ -56,6 +64,7 @@ static void take_trigger(struct sql_reading *r, const struct dr_value *v)
     const struct dr_sql_trigger g = {.name = name,
                                      .is_ours = is_ours(name),
                                      .events = read_events(r, &v[1]),
+                                     .reach = sql_table_find_reach(t, read_code(r, &v[6])),
                                      .is_enabled = sql_table_is_true(&v[2]),
                                      .is_firm = sql_table_is_true(&v[3]),
                                      .is_rule = sql_table_is_true(&v[4]),
@@ -70,9 +79,58 @@ static void take_trigger(struct sql_reading *r, const struct dr_value *v)
     }
 }
 
+static bool may_update_elsewhere(const struct dr_sql_table *t)
+{
+    for (const struct dr_sql_trigger *g = t->trigger; g < t->trigger + t->trigger_count; g++) {
+        if (g->reach == DR_REACH_ANYWHERE &&
+            (dr_sql_trigger_guarded_events(g) & DR_SQL_ON_UPDATE) != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void sql_table_read_triggers(struct sql_reading *r)
 {
+    struct dr_sql_table *t = r->table;
     sql_table_ask(r, r->lacks_triggers ? nullptr : r->sql->triggers, take_trigger);
+    if (!may_update_elsewhere(t)) {
+        return;
+    }
+    /* A rollback repairs a changed row with an UPDATE, which runs those triggers too. */
+    for (uint32_t i = 0; i < t->trigger_count; i++) {
+        if (t->trigger[i].reach != DR_REACH_NOTHING) {
+            t->trigger[i].reach = DR_REACH_ANYWHERE;
+        }
+    }
+}
+
+/* A DELETE trigger that writes nothing is there to protect rows, so a person should look at it.
+ * What an UPDATE trigger sets, it also sets in the rollback. Only the undo of an update counts a
+ * row with a new stamp as restored. */
+unsigned dr_sql_trigger_guarded_events(const struct dr_sql_trigger *g)
+{
+    static const unsigned unguarded[] = {
+        [DR_REACH_ANYWHERE] = 0,
+        [DR_REACH_OWN_ROW] = DR_SQL_ON_INSERT,
+        [DR_REACH_STAMPS] = DR_SQL_ON_INSERT | DR_SQL_ON_UPDATE,
+        [DR_REACH_NOTHING] = DR_SQL_ON_INSERT | DR_SQL_ON_UPDATE | DR_SQL_ON_MASK,
+    };
+    if (!g->is_enabled || g->is_ours) {
+        return 0;
+    }
+    const unsigned masks = (g->events & DR_SQL_ON_UPDATE) != 0 ? DR_SQL_ON_MASK : 0;
+    return (g->events | masks) & ~unguarded[g->reach];
+}
+
+bool dr_sql_table_needs_consent(const struct dr_sql_table *t, unsigned events)
+{
+    for (uint32_t i = 0; i < t->trigger_count; i++) {
+        if ((dr_sql_trigger_guarded_events(&t->trigger[i]) & events) != 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 bool dr_sql_table_fires(const struct dr_sql_table *t, unsigned events)

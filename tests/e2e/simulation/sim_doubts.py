@@ -71,12 +71,42 @@ def purge_under_row_security(history):
     judge_refusal(history, answer, "a subquery under row security", "--allow-row-security")
 
 
+def add_insert_trigger(database, statement):
+    """Returns the statements that remove it."""
+    head = "CREATE TRIGGER greets AFTER INSERT ON queue FOR EACH ROW"
+    if database.site.kind != "postgres":
+        database.execute(f"{head} BEGIN {statement}; END")
+        return ["DROP TRIGGER greets"]
+    database.execute(f"CREATE FUNCTION greets() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN {statement}; RETURN NEW; END'",
+                     f"{head} EXECUTE FUNCTION greets()")
+    return ["DROP FUNCTION greets CASCADE"]
+
+
+def purge_beside_triggers(history):
+    """For a while the queue has a trigger that writes elsewhere, and then one that only checks its row."""
+    database, job = history.database, PURGES[4]
+    if database.site.kind == "mariadb" or not is_quiet(history):
+        return
+    words = [word for word in job.words() if word != "--allow-triggers"]
+    removal = add_insert_trigger(database, "DELETE FROM orders WHERE id = NEW.id")
+    answer = history.terminal.run(*words)
+    database.execute(*removal)
+    judge_refusal(history, answer, "a purge with a trigger", "greets")
+    removal = add_insert_trigger(database, "SELECT RAISE(ABORT, 'no id') WHERE NEW.id < 0"
+                                 if database.site.kind == "sqlite" else "ASSERT NEW.id >= 0")
+    answer = history.terminal.run(*words, "--dry-run")
+    database.execute(*removal)
+    if "greets" in answer.errors:
+        history.violate(5, "a trigger that only checks its row needs consent", answer)
+
+
 def with_doubts(moves, seed):
     dice = random.Random(f"doubts {seed}")
     if dice.random() >= SHARE_WITH_DOUBTS:
         return moves
     moves = list(moves)
     folders = ((purge_folders, {"job": job, "way": dice.choice(WAYS)}) for job in dice.sample(FOLDER_PURGES, 2))
-    for move in *folders, (purge_beside_a_hidden_child, {}), (purge_under_row_security, {}):
+    refused = ((step, {}) for step in (purge_beside_a_hidden_child, purge_under_row_security, purge_beside_triggers))
+    for move in *folders, *refused:
         moves.insert(dice.randrange(2, len(moves)), move)  # some steps must come first
     return moves

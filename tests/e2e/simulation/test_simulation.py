@@ -176,14 +176,15 @@ def blocked_rows_are_erased_after_the_decision(site):
 
 @case("sqlite", "postgres", "mariadb")
 def doubt_stops_the_job(site):
-    """A self-reference, a hidden child and row security."""
+    """A self-reference, a hidden child, row security and triggers."""
     undecided, harmless, decided = ((sim_doubts.purge_folders, {"job": job, "way": None})
                                     for job in sim_doubts.FOLDER_PURGES)
     moves = [undecided, harmless, (sim_doubts.purge_beside_a_hidden_child, {}),
-             (sim_doubts.purge_under_row_security, {}), decided, (sim_steps.purge, {"job": PURGES[4], "way": None})]
+             (sim_doubts.purge_under_row_security, {}), decided, (sim_doubts.purge_beside_triggers, {}),
+             (sim_steps.purge, {"job": PURGES[4], "way": None})]
     game = Game(site, moves, lambda name: False)
     same(game.violation, None, game.script)
-    same(sum(shape.endswith("is refused") for shape in game.met), ["sqlite", "mariadb", "postgres"].index(site.kind))
+    same(sum(shape.endswith("is refused") for shape in game.met), {"postgres": 3}.get(site.kind, 1))
 
 
 @case("sqlite", long=("postgres", "mariadb"))

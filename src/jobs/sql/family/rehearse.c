@@ -33,6 +33,7 @@ struct rehearsal {
     const struct family_section *failed; /* of the first row that did not come back, or NULL */
     const char *key, *reason;            /* of that row */
     enum dr_reject_cause cause;
+    const char *changed_table, *change; /* of the first row that a trigger has left different */
 };
 
 bool family_is_changed(const struct family_table *t)
@@ -124,8 +125,10 @@ static void take_reject(void *arg, const struct family_section *s, const struct 
     struct rehearsal *h = arg;
     struct dr_arena *a = h->run->db.x.arena;
     if (reject->cause == DR_REJECT_TRIGGERED) { /* the row is back */
-        dr_warn(h->warnings, DR_WARN_ABOUT_UNDO, "a row of %s in a trial: %s", s->shown,
-                reject->reason);
+        if (h->change == nullptr) {
+            h->changed_table = dr_arena_strdup(a, s->shown);
+            h->change = dr_arena_strdup(a, reject->reason);
+        }
     } else if (h->failed == nullptr) {
         h->failed = dr_arena_memdup(a, s, sizeof *s);
         h->cause = reject->cause;
@@ -366,6 +369,11 @@ struct family_rehearsal family_rehearse(struct family_run *r, struct dr_warnings
             goes_on = run_round(&h, t);
             rounds++;
         }
+    }
+    if (h.change != nullptr && family_ok(&r->db)) {
+        const bool is_allowed = dr_json_get_flag(r->job, "allow_triggers") || !h.fires;
+        r->db.x.rc =
+            dr_sql_trial_judge_change(h.changed_table, h.change, is_allowed, warnings, &r->db.err);
     }
     for (size_t i = 0; i < m->table_count; i++) {
         if (fires(m->table[i]) && !h.is_tried[i]) {

@@ -3,5 +3,5 @@
 -- virtual table up to date, such as a full-text index: that would be corrupt without the row.
 WITH own AS (SELECT name, sql FROM sqlite_schema WHERE ?1 = 'main' AND type = 'trigger' AND tbl_name = ?2 COLLATE NOCASE)
 SELECT name, sql, 1, EXISTS (SELECT 1 FROM own, pragma_table_list v
-                             WHERE v.type = 'virtual' AND instr(lower(own.sql), lower(v.name))), 0, 0
+                             WHERE v.type = 'virtual' AND instr(lower(own.sql), lower(v.name))), 0, 0, sql
 FROM own ORDER BY 1

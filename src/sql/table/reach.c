@@ -1,0 +1,135 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Proves from a trigger's code that it changes nothing outside its own row. Pure.
+ *
+ * Many triggers only check a row, or stamp it with the time. Nothing is lost by those, so they
+ * need no consent. The proof errs on the safe side: any statement that can write, and
+ * any function that is not listed here, reaches further. What such code writes is estimated by
+ * sql/rows/triggers.c. */
+#include <string.h>
+#include <strings.h>
+
+#include "sql/table/table_private.h"
+#include "sql/text/functions.h"
+#include "sql/text/sqlclock.h"
+#include "sql/text/sqlscan.h"
+
+static const char writing_words[] =
+    "alter analyze call cluster copy create delete do drop dumpfile execute grant import insert "
+    "load lock merge next notify outfile perform refresh reindex replace revoke truncate update";
+
+/* What may stand before a parenthesis. */
+static const char harmless_words[] =
+    "all and any as between by case else elseif elsif exists from in is join like not on or over "
+    "raise return select then using when where "
+    "array_length btrim cardinality date_trunc format initcap jsonb_typeof julianday numeric "
+    "setweight split_part strftime timezone to_char to_tsvector typeof unixepoch "
+    "varchar " DR_SQL_PURE_FUNCTIONS " " DR_SQL_CLOCKS;
+
+static const char stamps[] = "datetime strftime timezone unix_timestamp unixepoch " DR_SQL_CLOCKS;
+
+struct code {
+    const struct dr_sql_table *table;
+    struct dr_sql_token before, at;
+    bool is_assigning;       /* the token is in a list of assignments */
+    enum dr_sql_reach reach; /* so far */
+};
+
+static struct dr_sql_token after(const struct code *c, struct dr_sql_token t, int count)
+{
+    for (int i = 0; i < count; i++) {
+        t = dr_sql_scan_after(c->table->dialect, t);
+    }
+    return t;
+}
+
+/* Whether the token begins NEW.column or OLD.column. */
+static bool is_field(const struct code *c, struct dr_sql_token t)
+{
+    return dr_sql_token_is(t, "new old") && dr_sql_token_is(after(c, t, 1), ".");
+}
+
+static bool is_whole_key(const struct code *c, struct dr_sql_token name)
+{
+    const struct dr_sql_table *t = c->table;
+    if (t->dialect == DR_SQL_SQLITE && dr_sql_token_is(name, "rowid")) {
+        return true;
+    }
+    return t->key.count == 1 &&
+           strcasecmp(dr_sql_token_name(name, t->arena), t->column[t->key.at[0]].name) == 0;
+}
+
+/* At an UPDATE: whether it is "UPDATE table SET ... WHERE key = NEW.key;". */
+static bool updates_own_row(const struct code *c)
+{
+    const char *table = dr_sql_token_name(after(c, c->at, 1), c->table->arena);
+    struct dr_sql_token t = after(c, c->at, 2);
+    if (strcasecmp(table, c->table->name) != 0 || !dr_sql_token_is(t, "set")) {
+        return false;
+    }
+    while (t.len > 0 && !dr_sql_token_is(t, "; where from")) {
+        t = after(c, t, 1);
+    }
+    return dr_sql_token_is(t, "where") && is_whole_key(c, after(c, t, 1)) &&
+           dr_sql_token_is(after(c, t, 2), "=") && is_field(c, after(c, t, 3)) &&
+           is_whole_key(c, after(c, t, 5)) && dr_sql_token_is(after(c, t, 6), ";");
+}
+
+static void extend(struct code *c, enum dr_sql_reach reach)
+{
+    if (reach < c->reach) {
+        c->reach = reach;
+    }
+}
+
+/* A stamp is a value from the clock that does not read the row. */
+static void follow_assignments(struct code *c)
+{
+    const bool is_in_list = c->is_assigning && dr_sql_token_is(c->before, ",");
+    const bool may_begin = is_in_list || dr_sql_token_is(c->before, "; begin then else loop set");
+    struct dr_sql_token sign = after(c, c->at, is_field(c, c->at) ? 3 : 1);
+    if (dr_sql_token_is(sign, ":")) {
+        sign = after(c, sign, 1);
+    }
+    if (dr_sql_token_is(c->at, "; where")) {
+        c->is_assigning = false;
+    } else if (may_begin && dr_sql_token_is(sign, "=")) {
+        c->is_assigning = true;
+        extend(c, dr_sql_token_is(after(c, sign, 1), stamps) ? DR_REACH_STAMPS : DR_REACH_OWN_ROW);
+    } else if (dr_sql_token_is(c->at, "into") || (c->is_assigning && is_field(c, c->at))) {
+        extend(c, DR_REACH_OWN_ROW);
+    }
+}
+
+static bool may_write_elsewhere(const struct code *c)
+{
+    const bool is_qualified = dr_sql_token_is(c->before, ".");
+    const bool is_name = dr_sql_is_name_byte(*c->at.at) || strchr("\"`", *c->at.at) != nullptr;
+    if (is_name && dr_sql_token_is(after(c, c->at, 1), "(")) {
+        return is_qualified || !dr_sql_token_is(c->at, harmless_words);
+    }
+    if (is_qualified || !dr_sql_token_is(c->at, writing_words)) {
+        return false;
+    }
+    return !dr_sql_token_is(c->at, "update") || !updates_own_row(c);
+}
+
+enum dr_sql_reach sql_table_find_reach(const struct dr_sql_table *t, const char *code)
+{
+    struct code c = {.table = t, .before = {code, 0}, .reach = DR_REACH_NOTHING};
+    if (code == nullptr || code[0] == '\0') {
+        return DR_REACH_ANYWHERE;
+    }
+    if (dr_sql_is_word(code, "moddatetime")) {
+        return DR_REACH_STAMPS;
+    }
+    if (dr_sql_is_word(code, "tsvector_update_trigger_byid tsvector_update_trigger_bycolumn")) {
+        return DR_REACH_OWN_ROW;
+    }
+    for (; (c.at = after(&c, c.before, 1)).len > 0; c.before = c.at) {
+        follow_assignments(&c);
+        if (may_write_elsewhere(&c)) {
+            return DR_REACH_ANYWHERE;
+        }
+    }
+    return c.reach;
+}
