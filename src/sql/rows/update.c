@@ -21,6 +21,7 @@
 #include "sql/text/sqlscan.h"
 #include "sql/text/sqltext.h"
 #include "sql/walk/survey.h"
+#include "sql/walk/undo_check.h"
 
 /* In a batch of so few rows each gets its own statement, so that a refusal names its row. */
 constexpr int SINGLY_MAX = 5;
@@ -40,9 +41,10 @@ struct updating {
     const char *key_names;     /* for ORDER BY */
     const char *sql_mode;      /* MariaDB's, for the UPDATE */
     const char *key_range;     /* a condition for exactly its rows, or NULL */
-    json_t *witnesses;         /* their names (update.h), or NULL */
-    uint64_t old_bytes;        /* of the old values so far */
-    bool skips_rows;           /* any so far */
+    struct dr_sql_condition restorable; /* what each row must meet, or nothing */
+    json_t *witnesses;                  /* their names (update.h), or NULL */
+    uint64_t old_bytes;                 /* of the old values so far */
+    bool skips_rows;                    /* any so far */
 
     /* Of the rows of one statement, in the order of the key: */
     uint64_t row_count;
@@ -419,6 +421,20 @@ static enum dr_code find_skipped(struct updating *w, uint64_t from, uint64_t upt
     return rc;
 }
 
+/* The plan has checked this too, but rows may have changed since. */
+static enum dr_code check_restorable(struct updating *w, uint64_t from, uint64_t upto)
+{
+    if (w->restorable.sql == nullptr) {
+        return DR_OK;
+    }
+    dr_str_addf(&w->x.text, "SELECT count(*) FROM %s", w->u->from);
+    add_keys(w, from, upto);
+    if (dr_sql_number(&w->x, " AND NOT %s", w->restorable.sql) > 0) {
+        return dr_sql_undo_check_refuse_update(w->u->range->collection, &w->restorable, w->x.err);
+    }
+    return w->x.rc;
+}
+
 /* ---- the UPDATE ---- */
 
 /* The session's settings around MariaDB's UPDATE. InnoDB would end a deadlock at the application's
@@ -485,6 +501,7 @@ static enum dr_code update_some(struct updating *w, uint64_t from, uint64_t upto
 {
     w->row_count = upto - from;
     DR_TRY(read_rows(w, w->old_reads, keep_old, from, upto));
+    DR_TRY(check_restorable(w, from, upto));
     if (w->u->unchanged != nullptr) {
         DR_TRY(find_skipped(w, from, upto));
     }
@@ -525,13 +542,16 @@ static enum dr_code update_all(struct updating *w, struct dr_err *err)
     const struct dr_sql_update *u = w->u;
     const struct dr_sql_table *t = u->table;
     const bool has_unapproved_trigger =
-        dr_sql_table_fires_users(t, DR_SQL_ON_UPDATE) && !u->range->allows_triggers;
+        dr_sql_table_needs_consent(t, DR_SQL_ON_UPDATE) && !u->range->allows_triggers;
     if (t->key.count == 0 || has_unapproved_trigger) {
         return dr_fail(err, DR_REFUSED,
                        "%s has got an UPDATE trigger or lost its key since the plan was made",
                        u->range->collection);
     }
     DR_TRY(describe_batch(w, err));
+    if (!u->range->allows_misfits) {
+        w->restorable = dr_sql_undo_check_update(&w->x, t, u->range->mask);
+    }
     if (t->has_deferrable || t->has_deferrable_trigger) {
         /* A row must be rejected by its UPDATE, and not by the COMMIT after it is archived. */
         DR_TRY(dr_sql_command(&w->x, "SET CONSTRAINTS ALL IMMEDIATE"));

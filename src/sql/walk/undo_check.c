@@ -5,7 +5,9 @@
 #include <inttypes.h>
 #include <text/sql/walk/undo_check_constraints.sql.h>
 
+#include "base/json_build.h"
 #include "base/words.h"
+#include "data/consent.h"
 #include "data/decision.h"
 #include "sql/db/script.h"
 #include "sql/db/sqldb_catalog.h"
@@ -16,6 +18,8 @@ constexpr int PACKET_RESERVE_BYTES = 1024; /* for the protocol's own headers */
 constexpr int MARIADB_SKIPS_LOCKS = 100600;
 constexpr int MYSQL_SKIPS_LOCKS = 80001;
 
+static const char typed_json[] =
+    "have dates, decimals or binary strings in JSON, which would come back as other values";
 static const char without_undo[] = "or use --irreversible, which gives up the undo";
 
 static bool is_postgres(const struct dr_sqldb *db)
@@ -88,11 +92,8 @@ static void limit_values(struct dr_sql_script *x, struct dr_sql_condition *out)
     if (rows.count > 0) {
         out->sql = dr_sql_format(x, "(%s)", sql.data);
         out->reason = dr_sql_format(
-            x, "they are too large to be put back with max_allowed_packet = %" PRId64 "%s",
-            rows.at[0][1].number,
-            has_json ? ", or have dates, decimals or binary strings in JSON, which would come back "
-                       "as other values"
-                     : "");
+            x, "they are too large to be put back with max_allowed_packet = %" PRId64 "%s%s",
+            rows.at[0][1].number, has_json ? ", or " : "", has_json ? typed_json : "");
     }
     out->remedy = has_json ? "raise the limit, or store such values as strings" : "raise it";
 }
@@ -108,6 +109,34 @@ enum dr_code dr_sql_undo_check_restorable(const struct dr_sql_undo_check_table *
         limit_values(&x, out);
     }
     return x.rc;
+}
+
+struct dr_sql_condition dr_sql_undo_check_update(struct dr_sql_script *x,
+                                                 const struct dr_sql_table *t, const char *mask)
+{
+    DR_AUTO(str) struct dr_str sql = {};
+    DR_AUTO(json) json_t *set = x->info->is_mysql ? json_loads(mask, 0, nullptr) : nullptr;
+    DR_JSON_MEMBERS (name, value, set) {
+        const struct dr_sql_column *c = dr_sql_table_column(t, name);
+        if (c != nullptr && dr_is_same_text(c->base_type, "json")) {
+            require_plain_json(x, c->quoted, &sql);
+        }
+    }
+    if (sql.len == 0) {
+        return (struct dr_sql_condition){};
+    }
+    return (struct dr_sql_condition){.sql = dr_sql_format(x, "(TRUE%s)", sql.data),
+                                     .reason = dr_sql_format(x, "they %s", typed_json),
+                                     .remedy = "leave those rows out of the condition"};
+}
+
+enum dr_code dr_sql_undo_check_refuse_update(const char *table, const struct dr_sql_condition *c,
+                                             struct dr_err *err)
+{
+    return DR_REFUSE_WITHOUT(
+        DR_CONSENT_MISFITS, err,
+        "%s: a rollback could not restore some rows, because %s; %s, or set ‹allow_misfits›: true",
+        table, c->reason, c->remedy);
 }
 
 enum dr_code dr_sql_undo_check_large_objects(const struct dr_sql_undo_check_table *t,

@@ -6,7 +6,8 @@
 #pragma once
 
 #include "data/warning.h"
-#include "sql/db/sqldb.h"
+#include "sql/db/script.h"
+#include "sql/table/table.h"
 
 struct dr_sql_undo_check_table {
     struct dr_sqldb *db;
@@ -32,6 +33,12 @@ struct dr_sql_condition {
  * `remedy` says how to make them fit. */
 DR_MUST enum dr_code dr_sql_undo_check_restorable(const struct dr_sql_undo_check_table *t,
                                                   struct dr_sql_condition *out, struct dr_err *err);
+/* The rows whose old values an update could put back. `mask` is that of its range. Pure. */
+struct dr_sql_condition dr_sql_undo_check_update(struct dr_sql_script *x,
+                                                 const struct dr_sql_table *t, const char *mask);
+/* Fails with DR_REFUSED, because a selected row does not meet that condition. */
+enum dr_code dr_sql_undo_check_refuse_update(const char *table, const struct dr_sql_condition *c,
+                                             struct dr_err *err);
 /* The rows that point to a large object of PostgreSQL. `reason` is a whole warning. */
 DR_MUST enum dr_code dr_sql_undo_check_large_objects(const struct dr_sql_undo_check_table *t,
                                                      struct dr_sql_condition *out,

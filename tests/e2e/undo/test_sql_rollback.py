@@ -105,6 +105,33 @@ def json_that_would_change_goes_only_on_request(db):
                      " doc = JSON_OBJECT('a', 1.50, 'b', JSON_ARRAY(2.00, 100.10), 'c', '1.50')") == 1
 
 
+@case("mysql")
+def json_that_would_change_is_updated_or_masked_only_on_request(db):
+    db.fill("dated", "id int PRIMARY KEY, doc json, n int", "n, JSON_OBJECT('a', n), 0", 9)
+    db.sql("UPDATE dated SET doc = JSON_OBJECT('a', DATE '2020-01-02') WHERE id = 8;")
+    dates = "SELECT count(*) FROM dated WHERE JSON_TYPE(doc->'$.a') = 'DATE'"
+    update = "sql", "update", "--url", db.url, "--table", "dated", "--yes", "--where"
+    to_date = "--set", "doc = JSON_OBJECT('a', DATE '2021-03-04')"
+    whole = db.rows("dated")
+    assert "--allow-rejected" in db.drover(*update, "id > 1", *to_date, code=REFUSED) and db.rows("dated") == whole
+    for where, assignment in ("id > 1", ("--set", "n = 1")), ("id < 8", to_date):
+        db.drover(*update, where, *assignment)
+        db.drover("rollback", "last", "--yes")
+        assert (db.rows("dated"), db.number(dates)) == (whole, 1)
+
+    db.drover(*update, "id < 3", "--set", "doc = NULL", fault="worker.leased=kill", code=KILLED)
+    db.sql("UPDATE dated SET doc = JSON_OBJECT('a', DATE '2020-01-02') WHERE id = 2;")
+    said = db.drover("run", "last", "--yes", code=BLOCKED)
+    assert "JSON" in said and db.number(dates) == 2, said
+    db.drover("rollback", "last", "--yes")
+
+    mask = "sql", "mask", "--url", db.url, "--table", "dated", "--where", "id > 6", "--mask", "doc=null", "--yes"
+    assert "--allow-rejected" in db.drover(*mask, code=BLOCKED) and db.number(dates) == 2
+    db.drover("rollback", "last", "--yes")
+    db.drover(*update, "id > 1", "--set", "doc = NULL", "--allow-rejected")
+    assert db.number(dates) == 0
+
+
 @case("mariadb", long=INNODB)
 def a_table_without_transactions_is_not_rehearsed(db):
     db.fill("plain", "id int PRIMARY KEY", "n", 5)

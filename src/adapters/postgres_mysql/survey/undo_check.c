@@ -6,6 +6,7 @@
 #include "adapters/postgres_mysql/sql_private.h"
 #include "data/warning.h"
 #include "sql/walk/sight.h"
+#include "store/mask.h"
 
 constexpr size_t CHECK_BLOCK_BYTES = 8 * 1024;
 
@@ -117,12 +118,10 @@ static enum dr_code doubt_if_met(struct checking *k, find_fn *find, const char *
     return DR_OK;
 }
 
-static enum dr_code add_warnings(struct checking *k, struct dr_err *err)
+static enum dr_code warn_of_misfits(struct checking *k, struct dr_err *err)
 {
     struct dr_sql_condition condition;
     bool is_met = false;
-    DR_TRY(doubt_if_met(k, dr_sql_undo_check_large_objects, DR_SQL_TOPIC_LARGE_OBJECTS, err));
-    DR_TRY(doubt_if_met(k, dr_sql_sight_misfits, DR_SQL_TOPIC_ROW_SECURITY, err));
     DR_TRY(dr_sql_undo_check_restorable(&k->table, &condition, err));
     DR_TRY(may_meet(k, "NOT ", condition.sql, &is_met, err));
     if (is_met && k->range.allows_misfits) {
@@ -144,9 +143,29 @@ static enum dr_code check_planned(struct checking *k, struct dr_err *err)
         dr_copy_text(k->check->obstacle, sizeof k->check->obstacle, obstacle);
     }
     DR_TRY(rc);
-    DR_TRY(add_warnings(k, err));
+    DR_TRY(doubt_if_met(k, dr_sql_undo_check_large_objects, DR_SQL_TOPIC_LARGE_OBJECTS, err));
+    DR_TRY(doubt_if_met(k, dr_sql_sight_misfits, DR_SQL_TOPIC_ROW_SECURITY, err));
+    DR_TRY(warn_of_misfits(k, err));
     if (obstacle == nullptr && k->check->may_rehearse) {
         DR_TRY(sql_store_rehearse(k->store, &k->range, k->check, err));
+    }
+    return DR_OK;
+}
+
+/* An update cannot leave such rows out, because its own results may look the same. */
+static enum dr_code guard_update(struct checking *k, struct dr_err *err)
+{
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(k->store->db, k->table.arena, err);
+    struct sql_store_table *t = nullptr;
+    bool is_met = false;
+    DR_TRY(sql_store_table_get(k->store, k->range.collection, &t, err));
+    const struct dr_sql_condition fits = dr_sql_undo_check_update(&x, t->described, k->range.mask);
+    DR_TRY(may_meet(k, "NOT ", fits.sql, &is_met, err));
+    if (is_met && !k->range.allows_misfits) {
+        return dr_sql_undo_check_refuse_update(k->range.collection, &fits, err);
+    }
+    if (is_met) {
+        dr_copy_text(k->check->misfit, sizeof k->check->misfit, fits.reason);
     }
     return DR_OK;
 }
@@ -154,6 +173,7 @@ static enum dr_code check_planned(struct checking *k, struct dr_err *err)
 /* The survey of the masks has checked the privileges. */
 static enum dr_code check_masks(struct checking *k, struct dr_err *err)
 {
+    DR_TRY(dr_mask_is_update(k->range.mask) ? guard_update(k, err) : warn_of_misfits(k, err));
     return k->check->may_rehearse ? sql_store_rehearse(k->store, &k->range, k->check, err) : DR_OK;
 }
 
