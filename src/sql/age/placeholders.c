@@ -108,7 +108,7 @@ struct reading {
     struct dr_arena *arena;
     enum use *use; /* for each column */
     int depth;
-    int other_depth; /* of the subquery that reads another table; 0: the tokens are in none */
+    int other_depth; /* of the subquery that reads other rows; 0: the tokens are in none */
 };
 
 static bool is_date(const struct dr_sql_column *c)
@@ -134,13 +134,16 @@ static bool reads_own_table(const struct reading *r, struct dr_sql_token select)
     return dr_sql_token_is(t, "(") || is_name(r, t, r->table->name);
 }
 
-static void follow_subqueries(struct reading *r, struct dr_sql_token t)
+/* The rows that EXISTS finds are other rows, even in the same table. */
+static void follow_subqueries(struct reading *r, struct dr_sql_token before, struct dr_sql_token t)
 {
     r->depth += dr_sql_token_is(t, "(") - dr_sql_token_is(t, ")");
     if (r->depth < r->other_depth) {
         r->other_depth = 0;
     }
-    if (r->other_depth == 0 && dr_sql_token_is(t, "select") && !reads_own_table(r, t)) {
+    const bool is_other = (dr_sql_token_is(t, "(") && dr_sql_token_is(before, "exists")) ||
+                          (dr_sql_token_is(t, "select") && !reads_own_table(r, t));
+    if (r->other_depth == 0 && is_other) {
         r->other_depth = r->depth;
     }
 }
@@ -177,7 +180,7 @@ static void note_columns(struct reading *r, const struct test *test)
     struct dr_sql_token before = test->before;
     for (struct dr_sql_token t = dr_sql_token_after(before); t.at < test->end.at;
          before = t, t = dr_sql_token_after(t)) {
-        follow_subqueries(r, t);
+        follow_subqueries(r, before, t);
         if (r->other_depth > 0 || t.at[0] == '\'' || dr_is_digit(t.at[0])) {
             continue;
         }

@@ -59,6 +59,14 @@ static void hide_expression_from_batches(struct fixing *x)
     }
 }
 
+static void require_decision(const struct dr_sql_selection *s)
+{
+    dr_require_decision(
+        s->warnings, DR_LOSS_SELECTS_MORE, "texts-as-numbers", s->table,
+        "the expression reads a text as a number or date, which fails for some rows; "
+        "such a text counts as 0 or NULL. To compare texts, put the value in quotes");
+}
+
 /* May roll back the open transaction, and leave another one open. */
 static enum dr_code try_conversions(struct fixing *x, const char *where, bool *has_failed_out,
                                     struct dr_err *err)
@@ -98,20 +106,35 @@ static enum dr_code check_conversions(struct fixing *x, struct dr_err *err)
                        s->mask != nullptr ? "UPDATE" : "DELETE");
     }
     const char *others = x->verdict.without_conversion;
-    if (others != nullptr) {
-        const char *narrowed = dr_sql_format(&sql, "CASE WHEN %s THEN (%s) END", others, s->where);
-        DR_TRY(try_conversions(x, narrowed, &has_failed, err));
-    }
-    if (has_failed) {
-        dr_require_decision(
-            s->warnings, DR_LOSS_SELECTS_MORE, "texts-as-numbers", s->table,
-            "the expression reads a text as a number or date, which fails for some rows; "
-            "such a text counts as 0 or NULL. To compare texts, put the value in quotes");
+    const char *narrowed =
+        dr_sql_format(&sql, "CASE WHEN %s THEN (%s) END", others != nullptr ? others : "TRUE",
+                      x->verdict.converting);
+    DR_TRY(try_conversions(x, narrowed, &has_failed, err));
+    x->doubts_conversions = has_failed && s->kept != nullptr;
+    if (has_failed && s->kept == nullptr) {
+        require_decision(s);
     }
     if (is_mysql) {
         hide_expression_from_batches(x);
     }
     return sql.rc;
+}
+
+/* Where a query has chosen the rows, only their texts matter. Has the effects of try_conversions.
+ */
+static enum dr_code check_chosen_conversions(struct fixing *x, struct dr_err *err)
+{
+    bool has_failed = false;
+    for (uint64_t n = 0; !has_failed && n < dr_spool_count(x->slices); n++) {
+        DR_AUTO(free) char *slice = nullptr;
+        DR_TRY(dr_spool_read(x->slices, n, &slice, err));
+        DR_AUTO(free) char *where = dr_asprintf("(%s) AND %s", slice, x->verdict.converting);
+        DR_TRY(try_conversions(x, where, &has_failed, err));
+    }
+    if (has_failed) {
+        require_decision(x->selection);
+    }
+    return DR_OK;
 }
 
 /* ---- whether the keys must be fixed ---- */
@@ -180,7 +203,7 @@ static enum dr_code judge(struct fixing *x, struct dr_err *err)
     } else if (s->where != nullptr) {
         DR_TRY(selection_judge(x->db, s, x->table, x->arena, &x->verdict, err));
     }
-    if (x->verdict.may_convert) {
+    if (x->verdict.converting != nullptr) {
         DR_TRY(check_conversions(x, err));
     }
     x->kept = (struct selection_kept){
@@ -282,6 +305,7 @@ static enum dr_code fix(struct fixing *x, struct dr_err *err)
         DR_TRY(selection_ask_again(x->db, x->table, x->selection->zone, x->keys, &x->verdict,
                                    x->slices, err));
     }
+    DR_TRY(x->doubts_conversions ? check_chosen_conversions(x, err) : DR_OK);
     if (x->verdict.unchecked != nullptr && x->kept.value_count == 0) {
         dr_require_decision(x->selection->warnings, DR_LOSS_NOT_CHECKED_AGAIN, "unchecked-rows",
                             x->selection->table,

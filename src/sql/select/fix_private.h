@@ -26,6 +26,8 @@ struct fixing {
     struct selection_kept kept;
     struct selection_ranking ranking; /* without a table unless the newest rows are kept */
 
+    bool doubts_conversions; /* some text of the table fails as a number; see fix.c */
+
     /* How a row is named. */
     enum selection_lookup lookup;
     struct dr_sql_column key[DR_KEY_PARTS_MAX];

@@ -46,7 +46,9 @@ struct selection_verdict {
      */
     const char *if_touched;
     bool *is_tested;
-    bool may_convert; /* MariaDB may have to read a text column as a number or a date */
+    /* The terms for which MariaDB may have to read a text column as a number or a date, or NULL.
+     * Their subqueries do that on as few rows as possible. */
+    const char *converting;
     const char *without_conversion; /* the terms for which it need not, or NULL */
     const char
         *unchecked; /* why another's write may go unnoticed, after "the condition"; or NULL */

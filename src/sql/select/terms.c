@@ -214,6 +214,54 @@ static bool may_convert(const struct selection_text *t, const struct dr_node *te
     return has_text && has_other;
 }
 
+/* A pattern, or an equality without a number, as in a join. */
+static bool is_likely_of_one_type(const struct selection_text *t, const struct dr_node *term)
+{
+    const long sign = dr_syntax_find(&t->syntax, term->from, term->upto, "like regexp = < >");
+    if (term->kind != DR_NODE_TERM || sign + 1 >= term->upto || is_at(t, sign, "< >")) {
+        return false;
+    }
+    return !is_compared_number(t, sign + 1);
+}
+
+/* A WHERE that tests its other terms only on the rows that the likely ones leave. Those stand
+ * outside the CASE too, so that an index can still serve them. */
+static const char *defer_in_clause(const struct selection_text *t, const struct dr_node *where)
+{
+    struct dr_nodes terms = {};
+    const char *first = "TRUE";
+    dr_nodes_add_terms(&t->syntax, &terms, where->first);
+    for (size_t i = 0; i < terms.count; i++) {
+        if (is_likely_of_one_type(t, terms.at[i])) {
+            const char *text = dr_syntax_text(&t->syntax, terms.at[i]->from, terms.at[i]->upto);
+            first = dr_arena_printf(t->arena, "%s AND (%s)", first, text);
+        }
+    }
+    return dr_arena_printf(t->arena, " %s AND CASE WHEN %s THEN (%s) END ", first, first,
+                           dr_syntax_text(&t->syntax, where->from, where->upto));
+}
+
+/* The term with that form of each innermost WHERE. */
+static const char *defer_conversions(const struct selection_text *t, const struct dr_node *term)
+{
+    const char *text = "";
+    long from = term->from;
+    DR_NODE_ALL (n, term) {
+        if (n->kind == DR_NODE_WHERE && !dr_node_has_subquery(&t->syntax, n)) {
+            text =
+                dr_arena_printf(t->arena, "%s%s%s", text, dr_syntax_text(&t->syntax, from, n->from),
+                                defer_in_clause(t, n));
+            from = n->upto;
+        }
+    }
+    return dr_arena_printf(t->arena, "%s%s", text, dr_syntax_text(&t->syntax, from, term->upto));
+}
+
+static void add_term(const struct selection_text *t, const char **terms, const char *text)
+{
+    *terms = dr_arena_printf(t->arena, "%s AND (%s)", *terms != nullptr ? *terms : "TRUE", text);
+}
+
 static void note_conversion(const struct selection_text *t, struct selection_verdict *v,
                             const struct dr_node *term)
 {
@@ -221,12 +269,10 @@ static void note_conversion(const struct selection_text *t, struct selection_ver
         return;
     }
     if (may_convert(t, term)) {
-        v->may_convert = true;
-        return;
+        add_term(t, &v->converting, defer_conversions(t, term));
+    } else {
+        add_term(t, &v->without_conversion, dr_syntax_text(&t->syntax, term->from, term->upto));
     }
-    const char *text = dr_syntax_text(&t->syntax, term->from, term->upto);
-    const char *earlier = v->without_conversion != nullptr ? v->without_conversion : "TRUE";
-    v->without_conversion = dr_arena_printf(t->arena, "%s AND (%s)", earlier, text);
 }
 
 static void watch_columns(const struct selection_text *t, struct selection_verdict *v,

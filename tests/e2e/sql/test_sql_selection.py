@@ -234,6 +234,20 @@ def a_text_is_not_taken_for_a_number(db):
         assert ids(db, "coded") == {2, 3}
 
 
+@case("mariadb")
+def texts_of_rows_that_a_subquery_passes_over_need_no_decision(db):
+    db.fill("options", "id int PRIMARY KEY, name varchar(40) UNIQUE, value text",
+            "n, concat(if(n % 2, 'cache_', 'until_'), (n + 1) div 2), if(n % 2, if(n < 9, '', 'abc'), n * 300000000)", 12)
+    due = ("name LIKE 'cache%' AND EXISTS (SELECT 1 FROM options b WHERE b.value < 1700000000"
+           " AND b.name = concat('until_', substring(options.name, 7)))")
+    db.sql("UPDATE options SET value = 'never' WHERE name = 'until_6';")
+    said = db.purge("options", due, code=REFUSED)
+    assert "texts-as-numbers" in said and "undated-rows" not in said
+    db.sql("UPDATE options SET value = 4000000000 WHERE name = 'until_6';")
+    db.purge("options", due, "--accept", "unchecked-rows:options")
+    assert ids(db, "options") == set(range(1, 13)) - {1, 3}
+
+
 @case("postgres", "mariadb")
 def only_a_value_with_two_readings_needs_a_decision(db):
     db.fill("doubt", "id int PRIMARY KEY, kind varchar(9), note varchar(9), at date", "n, 'a', 'b', NULL", 9)

@@ -156,7 +156,15 @@ enum dr_code dr_sql_purge_warn_of_placeholders(const struct dr_request *r,
     dr_purge_spec_narrow(&due, a);
     struct dr_sql_placeholders found = {
         .arena = a, .written = written, .selected = due.where, .zone = dr_purge_zone_of(&moment)};
-    DR_TRY(visit_all(&(struct visit){.request = r, .placeholders = &found}, err));
+    const struct visit v = {.request = r, .placeholders = &found};
+    const bool is_chosen_by_query = json_object_get(r->json, "kept") != nullptr;
+    DR_TRY(is_chosen_by_query ? DR_OK : visit_all(&v, err));
+    for (uint64_t n = 0; is_chosen_by_query && n < dr_spool_count(r->slices); n++) {
+        DR_AUTO(free) char *slice = nullptr;
+        DR_TRY(dr_spool_read(r->slices, n, &slice, err));
+        found.selected = slice;
+        DR_TRY(visit_all(&v, err));
+    }
     dr_sql_placeholders_report(&found, p->table, r->warnings);
     return DR_OK;
 }
