@@ -262,6 +262,16 @@ def every_ending_names_the_exact_way_on(site):
     assert counts(site) == [39, 39, 39]
 
 
+@case("sqlite", "mariadb", long=ENGINES)
+def only_a_replacement_of_texts_needs_no_where(site):
+    site.fill("posts", "id int PRIMARY KEY, body varchar(40), title varchar(40)", "n, 'see old', 'old'", rows=9)
+    for values in ("body = 'new'", "body = replace(title, 'old', 'new')", "body = upper(replace(body, 'old', 'new'))",
+                   "body = replace(body, 'old', 'new'), title = NULL"):
+        assert "--allow-all" in run(site, f"UPDATE posts SET {values}", code=3), values
+    run(site, "UPDATE posts SET body = REPLACE(replace(body, 'old', 'new'), 'see', 'a'), title = replace(title, 'o', '')")
+    assert len(site.rows("posts", "body = 'a new' AND title = 'ld'")) == 9
+
+
 @case("sqlite")
 def limits_hold_for_the_whole_file(site):
     fill(site)

@@ -527,6 +527,9 @@ static enum dr_code write_job(const struct making *m, json_t *job, bool is_famil
                   "kept", m->job.kept);
     DR_TRY(dr_json_set(m->run->current, "job", made, err));
     (void)json_object_update(job, made);
+    if (m->job.means_all_rows) {
+        DR_TRY(dr_json_set(job, "whole_collection", json_true(), err));
+    }
     if (m->job.is_grouped && m->run->request->tuning.batch_items_max >= GROUPED_ROWS) {
         /* Each batch may compute all groups again, so a smaller one would be no quicker. */
         json_t *tuning = json_pack("{s:i}", "batch_items_min", GROUPED_ROWS);
@@ -542,7 +545,7 @@ static enum dr_code check_job(struct making *m, bool leaves_children, const json
 {
     const struct run *run = m->run;
     const struct dr_sql_table *t = m->table[m->number];
-    if (!m->job.has_condition && !run->request->whole_collection) {
+    if (!m->job.has_condition && !m->job.means_all_rows && !run->request->whole_collection) {
         return DR_REFUSE_WITHOUT(
             DR_CONSENT_ALL, err,
             "the statement has no WHERE; set ‹whole_collection›: true if that is intended");

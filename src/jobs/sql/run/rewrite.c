@@ -459,6 +459,32 @@ static bool names_partitions(const struct rewriting *r)
     return dr_syntax_is(r->syntax, r->part->target->name + 1, "partition");
 }
 
+/* As in "body = replace(replace(body, 'a', 'b'), 'c', 'd')". */
+static bool replaces_text(const struct rewriting *r, const struct dr_node *assignment)
+{
+    const struct dr_node *value = assignment->last;
+    const struct dr_node *call = nullptr;
+    while ((call = dr_node_sole(r->syntax, value, DR_NODE_CALL)) != nullptr &&
+           dr_syntax_is(r->syntax, call->name, "replace")) {
+        value = call->first;
+    }
+    const struct dr_node *column = dr_node_sole(r->syntax, value, DR_NODE_COLUMN);
+    return value != assignment->last && column != nullptr &&
+           dr_syntax_is_named(r->syntax, column->name,
+                              dr_syntax_name(r->syntax, assignment->first->name));
+}
+
+/* Such an UPDATE changes only the rows that contain its texts, so it has not lost its WHERE. */
+static bool only_replaces_texts(const struct rewriting *r)
+{
+    for (size_t i = 0; i < r->assignments.count; i++) {
+        if (!replaces_text(r, r->assignments.at[i])) {
+            return false;
+        }
+    }
+    return r->assignments.count > 0 && r->sources.count == 1;
+}
+
 /* Whether a query of WITH reads itself. */
 static bool is_recursive(const struct rewriting *r, const struct dr_node *table)
 {
@@ -541,6 +567,7 @@ enum dr_code dr_sql_run_rewrite(const struct dr_sql_run_statement *s, size_t par
     list_sources(&r, dr_node_child(change, DR_NODE_TABLES));
     list_sources(&r, dr_node_child(change, DR_NODE_FROM));
     list_assignments(&r);
+    out->means_all_rows = !out->has_condition && only_replaces_texts(&r);
     check_chained_values(&r);
     find_reason_to_keep(&r);
     rename_all(&r);

@@ -58,7 +58,8 @@ struct dr_sql_run_job {
     const char *where;   /* which each batch asks */
     const char *selects; /* the whole condition; the same unless `kept` is set */
     bool has_condition;
-    json_t *kept; /* as in sql/select/kept.h, or NULL */
+    bool means_all_rows; /* it has none, and needs none */
+    json_t *kept;        /* as in sql/select/kept.h, or NULL */
 
     /* Of a join whose partners each batch looks up: */
     const char *own;      /* the terms about the table alone */
