@@ -104,6 +104,90 @@ def a_trigger_that_cannot_fire_is_no_obstacle(db):
     assert db.rows("log") == []
 
 
+def row_trigger(db, name, event, body):
+    """A trigger on the table note that can change the row, in place of any other of that name."""
+    if db.kind == "postgres":
+        db.sql(f"CREATE OR REPLACE FUNCTION {name}() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN {body};"
+               f" RETURN NEW; END $$; CREATE OR REPLACE TRIGGER {name} BEFORE {event} ON note FOR EACH ROW"
+               f" EXECUTE FUNCTION {name}();")
+    else:
+        db.admin_or_own(f"DROP TRIGGER IF EXISTS {name};")
+        db.trigger(name, f"{'AFTER' if db.kind == 'sqlite' else 'BEFORE'} {event}", "note", body)
+
+
+def assigning(db, assignment):
+    return {"sqlite": f"UPDATE note SET {assignment} WHERE id = NEW.id",
+            "postgres": f"NEW.{assignment}"}.get(db.kind, f"SET NEW.{assignment}")
+
+
+@case("sqlite", "postgres", "mariadb", long=ALL)
+def a_trigger_that_keeps_to_its_own_row_needs_no_consent(db):
+    db.fill("cart", "id int PRIMARY KEY", "n", 8)
+    db.fill("note", "id int PRIMARY KEY, body varchar(40), edited timestamp NULL, cart int,"
+            " FOREIGN KEY (cart) REFERENCES cart (id) ON DELETE SET NULL", "n, 'text', NULL, n", 8)
+    row_trigger(db, "checks", "INSERT", {
+        "sqlite": "SELECT RAISE(ABORT, 'no update') WHERE NEW.id < 0",
+        "postgres": "IF NEW.id < 0 OR EXISTS (SELECT FROM cart WHERE id < 0) THEN RAISE 'no update'; END IF",
+    }.get(db.kind, "SET NEW.body = lower(NEW.body)"))
+    db.accepts(COMMANDS, "note")
+    assert "untested" not in db.ask(PLAIN, "note", "--dry-run")
+
+    row_trigger(db, "stamps", "UPDATE", assigning(db, "edited = CURRENT_TIMESTAMP"))
+    place = "--url", db.url, "--where", "id < 4", "--yes", "--table"
+    jobs = [("update", *place, "note", "--set", "body = 'other'")]
+    family = "purge", *place, "cart", "--with-children"
+    assert "--allow-triggers" in db.drover("sql", "mask", *place, "note", "--mask", "body=null", code=REFUSED)
+    if db.kind == "sqlite":
+        jobs.append(family)
+    else:  # this login cannot keep the trigger from stamping the rollback too
+        assert "--allow-triggers" in db.drover("sql", *family, code=REFUSED)
+    columns = "*" if db.kind == "sqlite" else "id, body, cart"
+    whole = db.rows("note", columns=columns)
+    for words in jobs:
+        db.drover("sql", *words)
+        assert len(db.rows("note", "edited IS NOT NULL")) == 3, words
+        db.drover("rollback", "last", "--yes")
+        assert db.rows("note", columns=columns) == whole, words
+
+
+@case("sqlite", "postgres", "mariadb", long=ALL)
+def a_trigger_that_may_reach_further_needs_consent(db):
+    db.fill("note", "id int PRIMARY KEY, body varchar(40), former varchar(40)", "n, 'text', NULL", 8)
+    db.sql("CREATE TABLE log (id int);")
+    bodies = ["DELETE FROM log", "UPDATE log SET id = 1 WHERE id = NEW.id", assigning(db, "former = OLD.body"),
+              assigning(db, "former = 'changed'"),
+              *(f"UPDATE note SET former = CURRENT_DATE WHERE {rows}"
+                for rows in ("id > NEW.id", "id = NEW.id + 1", "body = NEW.body"))]
+    if db.kind == "postgres":
+        bodies += ["TRUNCATE log", "EXECUTE 'SELECT 1'", "NOTIFY changed", "NEW.former := public.now()",
+                   "WITH gone AS (DELETE FROM log RETURNING id) SELECT max(id) INTO NEW.former FROM gone",
+                   "SELECT OLD.body INTO NEW.former"]
+    update = "sql", "update", "--url", db.url, "--table", "note", "--where", "id < 4", "--set", "body = 'x'", "--yes"
+    for body in bodies:
+        row_trigger(db, "changes", "UPDATE", body)
+        assert "--allow-triggers" in db.drover(*update, code=REFUSED), body
+
+    row_trigger(db, "changes", "UPDATE", "DELETE FROM log")  # a rollback's repair would run it
+    row_trigger(db, "fills", "INSERT", assigning(db, "former = 'new'"))
+    db.refuses(COMMANDS, "note", ("fills", "--allow-triggers"))
+
+    row_trigger(db, "changes", "UPDATE", assigning(db, "former = CURRENT_DATE"))
+    db.drover(*update, fault="erase.before=kill", code=KILLED)
+    row_trigger(db, "changes", "UPDATE", "INSERT INTO log VALUES (1)")
+    db.drover("run", "last", "--yes", code=BLOCKED)
+    assert not db.rows("log")
+
+
+@case(*SERVERS)
+def a_table_without_a_key_needs_consent_only_for_its_load(db):
+    db.fill("visit", "id int, page varchar(9)", "n % 7, 'start'", 21)
+    db.accepts((PLAIN,), "visit")
+    said = db.ask(PLAIN, "visit", "--dry-run", fault="plan.light_scan=limit:20", code=REFUSED)
+    assert "--allow-no-key" in said
+    mask = "sql", "mask", "--url", db.url, "--table", "visit", "--where", "id < 3", "--mask", "page=null", "--yes"
+    assert "--allow-no-key" in db.drover(*mask, code=REFUSED)
+
+
 @case("sqlite", "postgres", long=ALL)
 def a_delete_trigger_runs_only_when_it_is_allowed(db):
     db.fill("note", "id int PRIMARY KEY", "n", 8)

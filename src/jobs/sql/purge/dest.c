@@ -4,6 +4,7 @@
 
 #include "base/url.h"
 #include "base/words.h"
+#include "data/consent.h"
 #include "engine/request/parse.h"
 #include "jobs/sql/purge/access.h"
 #include "jobs/sql/purge/kind.h"
@@ -78,14 +79,29 @@ static enum dr_code survey_access(const struct dr_request *r, struct dr_err *err
     return dr_sql_purge_is_move(r) ? dr_dest_survey(&p->move, r->arena, err) : DR_OK;
 }
 
+/* A table without a key is surveyed too, so that the plan can see what the lack would cost. That
+ * sets "allow_no_key" in r->json. */
+static enum dr_code survey_table(const struct dr_request *r, struct dr_store *store,
+                                 struct dr_survey **out, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *job = dr_sql_purge_first_spec(r);
+    const enum dr_code rc = dr_sql_purge_first_survey(r, store, job, out, err);
+    if (rc == DR_OK || err == nullptr || err->consent != DR_CONSENT_NO_KEY) {
+        return rc;
+    }
+    dr_err_clear(err);
+    DR_TRY(dr_json_set(r->json, "allow_no_key", json_true(), err));
+    DR_TRY(dr_json_set(job, "allow_no_key", json_true(), err));
+    return dr_sql_purge_first_survey(r, store, job, out, err);
+}
+
 static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
                            struct dr_survey **out, struct dr_err *err)
 {
     struct dr_sql_purge *p = r->details;
     DR_TRY(dr_sql_purge_find_table(r, store, err));
     DR_TRY(dr_sql_purge_settle_age(r, store, err));
-    DR_AUTO(json) json_t *job = dr_sql_purge_first_spec(r);
-    DR_TRY(dr_sql_purge_first_survey(r, store, job, out, err));
+    DR_TRY(survey_table(r, store, out, err));
     /* The plan says what is wrong with a missing table or a view. */
     if ((*out)->collection_count == 0 || (*out)->collection[0].is_view) {
         return DR_OK;

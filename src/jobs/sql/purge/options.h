@@ -37,7 +37,7 @@
 
 #define DR_OPTIONS_SQL_GUARDS DR_OPTIONS_SQL_GUARDS_FOR(false)
 #define DR_OPTIONS_SQL_GUARDS_FOR(is_update) \
-    {"allow-no-key", nullptr, "allow a table without a key (slow: one row at a time)", DR_OPT_FLAG, \
+    {"allow-no-key", nullptr, "allow a large table without a key, or a mask of any (slow: one row at a time)", DR_OPT_FLAG, \
      .key = "allow_no_key", .is_hidden = (is_update), .traits = DR_KEY_SELECTS}, \
     {"allow-all", nullptr, "allow an expression that selects every row", DR_OPT_FLAG, \
      .key = "whole_collection"}

@@ -22,6 +22,7 @@
 
 constexpr size_t URL_BYTES = 512;
 constexpr int TREE_LEVELS_MANY = 100;
+constexpr uint64_t BATCH_ROWS = 1000;
 
 static const struct dr_sql_purge *purge_of(const struct dr_plan *p)
 {
@@ -62,9 +63,20 @@ static bool lacks_key(const struct dr_plan *p, const struct dr_sql_survey *f)
     return f->key == nullptr && (!f->needs_no_key || p->request->mask != nullptr);
 }
 
-static enum dr_code guard_key(struct dr_plan *p, const struct dr_sql_survey *f, struct dr_err *err)
+/* Each row's deletion may read the whole table, unless an index or its position leads to it. A mask
+ * needs consent in any case, because its undo may not find the row. */
+static bool is_light_without_key(const struct dr_plan *p, const struct dr_collection *c,
+                                 const struct dr_sql_survey *f)
 {
-    if (lacks_key(p, f) && !purge_of(p)->allow_no_key) {
+    const bool is_found_quickly = f->serves || dr_sql_purge_dialect(p->request) == DR_SQL_POSTGRES;
+    const uint64_t scans = is_found_quickly ? c->rows_matched / BATCH_ROWS : c->rows_matched;
+    return p->request->mask == nullptr && dr_plan_is_scan_light(c, scans);
+}
+
+static enum dr_code guard_key(struct dr_plan *p, const struct dr_collection *c,
+                              const struct dr_sql_survey *f, struct dr_err *err)
+{
+    if (lacks_key(p, f) && !purge_of(p)->allow_no_key && !is_light_without_key(p, c, f)) {
         return DR_REFUSE_WITHOUT(
             DR_CONSENT_NO_KEY, err,
             "%s: no usable key: no primary key and no unique index over columns that "
@@ -114,7 +126,6 @@ static enum dr_code guard_all_rows(struct dr_plan *p, const struct dr_collection
 static bool may_scan(const struct dr_plan *p, const struct dr_collection *c,
                      const struct dr_sql_survey *f)
 {
-    constexpr uint64_t BATCH_ROWS = 1000;
     const uint64_t scans = f->uses_index ? 1 : c->rows_matched / BATCH_ROWS;
     if (p->request->allow_scan || c->rows_total == 0 || dr_plan_is_scan_light(c, scans)) {
         return true;
@@ -277,7 +288,7 @@ static enum dr_code guard_table(struct dr_plan *p, const struct dr_collection *c
     }
     DR_TRY(rc);
     DR_TRY(dr_causes_defer(causes, dr_plan_guard_sight(p, false, err), err));
-    return dr_causes_defer(causes, guard_key(p, f, err), err);
+    return dr_causes_defer(causes, guard_key(p, c, f, err), err);
 }
 
 /* --- the plan of rows ------------------------------------------------------------------------ */
