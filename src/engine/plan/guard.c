@@ -12,7 +12,6 @@
 #include "engine/plan/walk.h"
 #include "engine/plan/whole.h"
 #include "sql/table/guard.h"
-#include "store/mask.h"
 
 const char *dr_plan_short_name(const struct dr_plan *p, const struct dr_collection *c)
 {
@@ -171,16 +170,6 @@ static bool is_erased_too(const void *arg, const char *schema, const char *table
     return false;
 }
 
-/* What the job and its rollback run on an SQL table. */
-static unsigned events_of(const struct dr_request *r)
-{
-    if (r->mask == nullptr) {
-        return r->irreversible ? DR_SQL_ON_DELETE : DR_SQL_ON_DELETE | DR_SQL_ON_INSERT;
-    }
-    const bool has_undo_of_mask = !dr_mask_is_update(r->mask) && !r->irreversible;
-    return has_undo_of_mask ? DR_SQL_ON_UPDATE | DR_SQL_ON_MASK : DR_SQL_ON_UPDATE;
-}
-
 enum dr_code dr_plan_guard_collection(const struct dr_plan *p, const struct dr_collection *c,
                                       struct dr_err *err)
 {
@@ -198,13 +187,15 @@ enum dr_code dr_plan_guard_collection(const struct dr_plan *p, const struct dr_c
         (void)dr_fail(err, DR_REFUSED, "%s: %s", c->name, c->refusal);
         return dr_withhold_from(err, c->withheld, DR_REFUSED);
     }
-    const struct dr_sql_intent intent = {.events = events_of(p->request),
-                                         .children = c->keeps_parents ? DR_CHILDREN_KEEP_PARENTS
-                                                                      : DR_CHILDREN_IGNORED,
-                                         .allows_triggers = p->request->allow_triggers,
-                                         .covers = is_erased_too,
-                                         .arg = p,
-                                         .causes = p->request->causes};
+    const struct dr_sql_intent intent = {
+        .events = p->request->mask != nullptr
+                      ? DR_SQL_ON_UPDATE
+                      : DR_SQL_ON_DELETE | (p->request->irreversible ? 0 : DR_SQL_ON_INSERT),
+        .children = c->keeps_parents ? DR_CHILDREN_KEEP_PARENTS : DR_CHILDREN_IGNORED,
+        .allows_triggers = p->request->allow_triggers,
+        .covers = is_erased_too,
+        .arg = p,
+        .causes = p->request->causes};
     DR_TRY(dr_sql_guard(c->obstacles, c->name, &intent, err));
     if (c->has_triggers && !p->request->allow_triggers) {
         return DR_REFUSE_WITHOUT(DR_CONSENT_TRIGGERS, err,

@@ -108,7 +108,8 @@ struct reading {
     struct dr_arena *arena;
     enum use *use; /* for each column */
     int depth;
-    int other_depth; /* of the subquery that reads other rows; 0: the tokens are in none */
+    int other_depth;  /* of the subquery that reads another table; 0: the tokens are in none */
+    int exists_depth; /* of the outermost EXISTS, likewise */
 };
 
 static bool is_date(const struct dr_sql_column *c)
@@ -134,16 +135,19 @@ static bool reads_own_table(const struct reading *r, struct dr_sql_token select)
     return dr_sql_token_is(t, "(") || is_name(r, t, r->table->name);
 }
 
-/* The rows that EXISTS finds are other rows, even in the same table. */
 static void follow_subqueries(struct reading *r, struct dr_sql_token before, struct dr_sql_token t)
 {
     r->depth += dr_sql_token_is(t, "(") - dr_sql_token_is(t, ")");
     if (r->depth < r->other_depth) {
         r->other_depth = 0;
     }
-    const bool is_other = (dr_sql_token_is(t, "(") && dr_sql_token_is(before, "exists")) ||
-                          (dr_sql_token_is(t, "select") && !reads_own_table(r, t));
-    if (r->other_depth == 0 && is_other) {
+    if (r->depth < r->exists_depth) {
+        r->exists_depth = 0;
+    }
+    if (r->exists_depth == 0 && dr_sql_token_is(before, "exists")) {
+        r->exists_depth = r->depth;
+    }
+    if (r->other_depth == 0 && dr_sql_token_is(t, "select") && !reads_own_table(r, t)) {
         r->other_depth = r->depth;
     }
 }
@@ -178,10 +182,17 @@ static enum use use_of(const struct test *test, const struct dr_sql_column *c,
 static void note_columns(struct reading *r, const struct test *test)
 {
     struct dr_sql_token before = test->before;
+    struct dr_sql_token qualifier = {};
     for (struct dr_sql_token t = dr_sql_token_after(before); t.at < test->end.at;
          before = t, t = dr_sql_token_after(t)) {
         follow_subqueries(r, before, t);
-        if (r->other_depth > 0 || t.at[0] == '\'' || dr_is_digit(t.at[0])) {
+        if (dr_sql_token_is(t, ".")) {
+            qualifier = before;
+        }
+        /* In an EXISTS over the same table, an alias names another row. */
+        const bool is_of_partner = r->exists_depth > 0 && dr_sql_token_is(before, ".") &&
+                                   !is_name(r, qualifier, r->table->name);
+        if (r->other_depth > 0 || is_of_partner || t.at[0] == '\'' || dr_is_digit(t.at[0])) {
             continue;
         }
         const char *name = dr_sql_token_name(t, r->arena);

@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Proves from a trigger's code that it changes nothing outside its own row. Pure.
  *
- * Many triggers only check a row, or stamp it with the time. Nothing is lost by those, so they
- * need no consent. The proof errs on the safe side: any statement that can write, and
- * any function that is not listed here, reaches further. What such code writes is estimated by
- * sql/rows/triggers.c. */
+ * Many triggers only check a row, or fill a new one. Nothing is lost by those, so they need no
+ * consent. The proof errs on the safe side: any statement that can write, and any function that is
+ * not listed here, reaches further. What such code writes is estimated by sql/rows/triggers.c. */
 #include <string.h>
 #include <strings.h>
 
@@ -25,13 +24,13 @@ static const char harmless_words[] =
     "setweight split_part strftime timezone to_char to_tsvector typeof unixepoch "
     "varchar " DR_SQL_PURE_FUNCTIONS " " DR_SQL_CLOCKS;
 
-static const char stamps[] = "datetime strftime timezone unix_timestamp unixepoch " DR_SQL_CLOCKS;
+/* PostgreSQL's trigger functions in C. */
+static const char row_setters[] =
+    "moddatetime tsvector_update_trigger_byid tsvector_update_trigger_bycolumn";
 
 struct code {
     const struct dr_sql_table *table;
     struct dr_sql_token before, at;
-    bool is_assigning;       /* the token is in a list of assignments */
-    enum dr_sql_reach reach; /* so far */
 };
 
 static struct dr_sql_token after(const struct code *c, struct dr_sql_token t, int count)
@@ -74,30 +73,17 @@ static bool updates_own_row(const struct code *c)
            is_whole_key(c, after(c, t, 5)) && dr_sql_token_is(after(c, t, 6), ";");
 }
 
-static void extend(struct code *c, enum dr_sql_reach reach)
+/* By an assignment, or by making the server skip the row. */
+static bool may_change_row(const struct code *c)
 {
-    if (reach < c->reach) {
-        c->reach = reach;
+    if (dr_sql_token_is(c->before, "return")) {
+        return !dr_sql_token_is(c->at, "new") || !dr_sql_token_is(after(c, c->at, 1), ";");
     }
-}
-
-/* A stamp is a value from the clock that does not read the row. */
-static void follow_assignments(struct code *c)
-{
-    const bool is_in_list = c->is_assigning && dr_sql_token_is(c->before, ",");
-    const bool may_begin = is_in_list || dr_sql_token_is(c->before, "; begin then else loop set");
-    struct dr_sql_token sign = after(c, c->at, is_field(c, c->at) ? 3 : 1);
-    if (dr_sql_token_is(sign, ":")) {
-        sign = after(c, sign, 1);
+    if (dr_sql_token_is(c->at, "set")) { /* MariaDB's SIGNAL has one too */
+        return !dr_sql_token_is(after(c, c->at, 1), "message_text mysql_errno");
     }
-    if (dr_sql_token_is(c->at, "; where")) {
-        c->is_assigning = false;
-    } else if (may_begin && dr_sql_token_is(sign, "=")) {
-        c->is_assigning = true;
-        extend(c, dr_sql_token_is(after(c, sign, 1), stamps) ? DR_REACH_STAMPS : DR_REACH_OWN_ROW);
-    } else if (dr_sql_token_is(c->at, "into") || (c->is_assigning && is_field(c, c->at))) {
-        extend(c, DR_REACH_OWN_ROW);
-    }
+    const bool begins_statement = dr_sql_token_is(c->before, "; begin then else loop");
+    return dr_sql_token_is(c->at, begins_statement ? "new" : "alias ignore into");
 }
 
 static bool may_write_elsewhere(const struct code *c)
@@ -115,21 +101,19 @@ static bool may_write_elsewhere(const struct code *c)
 
 enum dr_sql_reach sql_table_find_reach(const struct dr_sql_table *t, const char *code)
 {
-    struct code c = {.table = t, .before = {code, 0}, .reach = DR_REACH_NOTHING};
+    struct code c = {.table = t, .before = {code, 0}};
+    bool changes_row = false;
     if (code == nullptr || code[0] == '\0') {
         return DR_REACH_ANYWHERE;
     }
-    if (dr_sql_is_word(code, "moddatetime")) {
-        return DR_REACH_STAMPS;
-    }
-    if (dr_sql_is_word(code, "tsvector_update_trigger_byid tsvector_update_trigger_bycolumn")) {
+    if (dr_sql_is_word(code, row_setters)) {
         return DR_REACH_OWN_ROW;
     }
     for (; (c.at = after(&c, c.before, 1)).len > 0; c.before = c.at) {
-        follow_assignments(&c);
         if (may_write_elsewhere(&c)) {
             return DR_REACH_ANYWHERE;
         }
+        changes_row |= may_change_row(&c);
     }
-    return c.reach;
+    return changes_row ? DR_REACH_OWN_ROW : DR_REACH_NOTHING;
 }

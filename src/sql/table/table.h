@@ -118,11 +118,10 @@ enum dr_sql_event : uint32_t {
     DR_SQL_ON_DELETE = 8,
     DR_SQL_ON_UPDATE = 16,
     DR_SQL_ON_TRUNCATE = 32,
-    DR_SQL_ON_MASK = 64, /* only for guards: the UPDATE is that of a mask */
 };
 
-/* What a trigger may change, from most to least. Stamps are times in its own row. */
-enum dr_sql_reach { DR_REACH_ANYWHERE, DR_REACH_OWN_ROW, DR_REACH_STAMPS, DR_REACH_NOTHING };
+/* What a trigger may change. */
+enum dr_sql_reach { DR_REACH_ANYWHERE, DR_REACH_OWN_ROW, DR_REACH_NOTHING };
 
 /* A trigger or rule of the table, or a row trigger of one of its partitions. */
 struct dr_sql_trigger {

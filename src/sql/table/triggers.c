@@ -106,21 +106,15 @@ void sql_table_read_triggers(struct sql_reading *r)
 }
 
 /* A DELETE trigger that writes nothing is there to protect rows, so a person should look at it.
- * What an UPDATE trigger sets, it also sets in the rollback. Only the undo of an update counts a
- * row with a new stamp as restored. */
+ * What an UPDATE trigger sets, it may also set in the rollback, so the old value could be lost. */
 unsigned dr_sql_trigger_guarded_events(const struct dr_sql_trigger *g)
 {
     static const unsigned unguarded[] = {
         [DR_REACH_ANYWHERE] = 0,
         [DR_REACH_OWN_ROW] = DR_SQL_ON_INSERT,
-        [DR_REACH_STAMPS] = DR_SQL_ON_INSERT | DR_SQL_ON_UPDATE,
-        [DR_REACH_NOTHING] = DR_SQL_ON_INSERT | DR_SQL_ON_UPDATE | DR_SQL_ON_MASK,
+        [DR_REACH_NOTHING] = DR_SQL_ON_INSERT | DR_SQL_ON_UPDATE,
     };
-    if (!g->is_enabled || g->is_ours) {
-        return 0;
-    }
-    const unsigned masks = (g->events & DR_SQL_ON_UPDATE) != 0 ? DR_SQL_ON_MASK : 0;
-    return (g->events | masks) & ~unguarded[g->reach];
+    return g->is_enabled && !g->is_ours ? g->events & ~unguarded[g->reach] : 0;
 }
 
 bool dr_sql_table_needs_consent(const struct dr_sql_table *t, unsigned events)

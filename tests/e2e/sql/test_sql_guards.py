@@ -112,7 +112,10 @@ def row_trigger(db, name, event, body):
                f" EXECUTE FUNCTION {name}();")
     else:
         db.admin_or_own(f"DROP TRIGGER IF EXISTS {name};")
-        db.trigger(name, f"{'AFTER' if db.kind == 'sqlite' else 'BEFORE'} {event}", "note", body)
+        if db.kind == "sqlite":
+            db.trigger(name, f"AFTER {event}", "note", body)
+        else:
+            db.admin(f"DELIMITER //\nCREATE TRIGGER {name} BEFORE {event} ON note FOR EACH ROW {body}//")
 
 
 def assigning(db, assignment):
@@ -125,45 +128,48 @@ def a_trigger_that_keeps_to_its_own_row_needs_no_consent(db):
     db.fill("cart", "id int PRIMARY KEY", "n", 8)
     db.fill("note", "id int PRIMARY KEY, body varchar(40), edited timestamp NULL, cart int,"
             " FOREIGN KEY (cart) REFERENCES cart (id) ON DELETE SET NULL", "n, 'text', NULL, n", 8)
-    row_trigger(db, "checks", "INSERT", {
+    row_trigger(db, "fills", "INSERT", assigning(db, "body = upper(NEW.body)"))
+    row_trigger(db, "checks", "UPDATE", {
         "sqlite": "SELECT RAISE(ABORT, 'no update') WHERE NEW.id < 0",
         "postgres": "IF NEW.id < 0 OR EXISTS (SELECT FROM cart WHERE id < 0) THEN RAISE 'no update'; END IF",
-    }.get(db.kind, "SET NEW.body = lower(NEW.body)"))
+    }.get(db.kind, "IF NEW.id < 0 THEN SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'no'; END IF"))
     db.accepts(COMMANDS, "note")
     assert "untested" not in db.ask(PLAIN, "note", "--dry-run")
 
-    row_trigger(db, "stamps", "UPDATE", assigning(db, "edited = CURRENT_TIMESTAMP"))
+    whole = db.rows("note")
     place = "--url", db.url, "--where", "id < 4", "--yes", "--table"
-    jobs = [("update", *place, "note", "--set", "body = 'other'")]
-    family = "purge", *place, "cart", "--with-children"
-    assert "--allow-triggers" in db.drover("sql", "mask", *place, "note", "--mask", "body=null", code=REFUSED)
-    if db.kind == "sqlite":
-        jobs.append(family)
-    else:  # this login cannot keep the trigger from stamping the rollback too
-        assert "--allow-triggers" in db.drover("sql", *family, code=REFUSED)
-    columns = "*" if db.kind == "sqlite" else "id, body, cart"
-    whole = db.rows("note", columns=columns)
-    for words in jobs:
+    for words in (("update", *place, "note", "--set", "body = 'other'"), ("mask", *place, "note", "--mask", "body=null"),
+                  ("purge", *place, "cart", "--with-children")):
         db.drover("sql", *words)
-        assert len(db.rows("note", "edited IS NOT NULL")) == 3, words
+        assert len(set(whole) - set(db.rows("note"))) == 3, words
         db.drover("rollback", "last", "--yes")
-        assert db.rows("note", columns=columns) == whole, words
+        assert db.rows("note") == whole, words
+
+    row_trigger(db, "fills", "INSERT", assigning(db, "body = 'new'"))
+    row_trigger(db, "checks", "UPDATE", assigning(db, "edited = CURRENT_TIMESTAMP"))
+    if db.kind != "sqlite":  # this login cannot keep the repair of a restored row from stamping it
+        db.refuses(COMMANDS, "note", ("trial", "edited"))
 
 
 @case("sqlite", "postgres", "mariadb", long=ALL)
 def a_trigger_that_may_reach_further_needs_consent(db):
     db.fill("note", "id int PRIMARY KEY, body varchar(40), former varchar(40)", "n, 'text', NULL", 8)
     db.sql("CREATE TABLE log (id int);")
-    bodies = ["DELETE FROM log", "UPDATE log SET id = 1 WHERE id = NEW.id", assigning(db, "former = OLD.body"),
-              assigning(db, "former = 'changed'"),
-              *(f"UPDATE note SET former = CURRENT_DATE WHERE {rows}"
-                for rows in ("id > NEW.id", "id = NEW.id + 1", "body = NEW.body"))]
+    elsewhere = ["DELETE FROM log", "UPDATE log SET id = 1 WHERE id = NEW.id",
+                 *(f"UPDATE note SET former = 'x' WHERE {rows}"
+                   for rows in ("id > NEW.id", "id = NEW.id + 1", "body = NEW.body"))]
+    own_row = [assigning(db, "former = CURRENT_DATE")]
     if db.kind == "postgres":
-        bodies += ["TRUNCATE log", "EXECUTE 'SELECT 1'", "NOTIFY changed", "NEW.former := public.now()",
-                   "WITH gone AS (DELETE FROM log RETURNING id) SELECT max(id) INTO NEW.former FROM gone",
-                   "SELECT OLD.body INTO NEW.former"]
+        elsewhere += ["TRUNCATE log", "EXECUTE 'SELECT 1'", "NOTIFY changed", "NEW.former := public.now()",
+                      "WITH gone AS (DELETE FROM log RETURNING id) SELECT max(id) INTO NEW.former FROM gone"]
+        own_row += ["SELECT OLD.body INTO NEW.former", "IF NEW.id = 7 THEN RETURN NULL; END IF", "RETURN OLD"]
+    elif db.kind == "sqlite":
+        own_row.append("SELECT RAISE(IGNORE) WHERE NEW.id = 7")
+    for body in elsewhere:
+        row_trigger(db, "fills", "INSERT", body)
+        db.refuses((PLAIN,), "note", ("fills", "--allow-triggers"))
     update = "sql", "update", "--url", db.url, "--table", "note", "--where", "id < 4", "--set", "body = 'x'", "--yes"
-    for body in bodies:
+    for body in *elsewhere[:1], *own_row:
         row_trigger(db, "changes", "UPDATE", body)
         assert "--allow-triggers" in db.drover(*update, code=REFUSED), body
 
@@ -171,7 +177,7 @@ def a_trigger_that_may_reach_further_needs_consent(db):
     row_trigger(db, "fills", "INSERT", assigning(db, "former = 'new'"))
     db.refuses(COMMANDS, "note", ("fills", "--allow-triggers"))
 
-    row_trigger(db, "changes", "UPDATE", assigning(db, "former = CURRENT_DATE"))
+    row_trigger(db, "changes", "UPDATE", {"postgres": "NULL", "sqlite": "SELECT 1"}.get(db.kind, "BEGIN END"))
     db.drover(*update, fault="erase.before=kill", code=KILLED)
     row_trigger(db, "changes", "UPDATE", "INSERT INTO log VALUES (1)")
     db.drover("run", "last", "--yes", code=BLOCKED)

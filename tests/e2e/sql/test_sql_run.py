@@ -266,7 +266,8 @@ def every_ending_names_the_exact_way_on(site):
 def only_a_replacement_of_texts_needs_no_where(site):
     site.fill("posts", "id int PRIMARY KEY, body varchar(40), title varchar(40)", "n, 'see old', 'old'", rows=9)
     for values in ("body = 'new'", "body = replace(title, 'old', 'new')", "body = upper(replace(body, 'old', 'new'))",
-                   "body = replace(body, 'old', 'new'), title = NULL"):
+                   "body = replace(body, 'old', 'new'), title = NULL", "body = replace(body, 'old', title)",
+                   "body = replace(body, body, 'new')"):
         assert "--allow-all" in run(site, f"UPDATE posts SET {values}", code=3), values
     run(site, "UPDATE posts SET body = REPLACE(replace(body, 'old', 'new'), 'see', 'a'), title = replace(title, 'o', '')")
     assert len(site.rows("posts", "body = 'a new' AND title = 'ld'")) == 9

@@ -167,25 +167,6 @@ static bool compare_frame(struct family_run *r, const struct family_entry *e)
     return json_object_size(r->state.deleted) + json_object_size(r->state.changed) > 0;
 }
 
-static bool has_reset_and_deleted_rows(const struct family_state *s)
-{
-    DR_JSON_MEMBERS (table, count, s->changed) {
-        if (json_object_get(s->deleted, table) != nullptr) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* The frames of early releases do not say whether triggers ran. */
-static bool had_triggers(const struct family_run *r, const struct family_entry *e)
-{
-    const json_t *flag = json_object_get(e->manifest, "triggers");
-    return flag != nullptr ? json_is_true(flag) : dr_json_get_flag(r->job, "allow_triggers");
-}
-
-/* Returns whether earlier frames may have more to note. Without consent, the only triggers are
- * those that stamp a row which is reset. */
 static bool note_resets(struct family_run *r, const struct family_entry *e)
 {
     const json_t *changed = json_object_get(json_object_get(e->manifest, "after"), "changed");
@@ -197,12 +178,17 @@ static bool note_resets(struct family_run *r, const struct family_entry *e)
         }
     }
     family_mend_note(&r->restorer, json_object_get(e->manifest, "originals"));
-    if (dr_json_get_flag(r->job, "allow_triggers")) {
-        return true;
+    return json_object_size(changed) > 0 || dr_json_get_flag(r->job, "allow_triggers");
+}
+
+static bool has_reset_and_deleted_rows(const struct family_state *s)
+{
+    DR_JSON_MEMBERS (table, count, s->changed) {
+        if (json_object_get(s->deleted, table) != nullptr) {
+            return true;
+        }
     }
-    const bool may_have_stamps = all.count == 0 || had_triggers(r, e);
-    return json_object_size(changed) > 0 &&
-           (may_have_stamps || has_reset_and_deleted_rows(&r->state));
+    return false;
 }
 
 /* ---- the walk ---- */
@@ -383,7 +369,8 @@ static struct family_sections restore_chosen(struct family_run *r, const struct 
     x->links = json_object_get(e->manifest, "links");
     x->orphans = json_object_get(e->manifest, DR_SQL_ORPHANS);
     x->is_part = has_flag(e, "after", "begun");
-    x->had_triggers = had_triggers(r, e);
+    x->had_triggers = dr_json_get_flag(r->job, "allow_triggers") &&
+                      !json_is_false(json_object_get(e->manifest, "triggers"));
     family_mend_begin(x, has_children ? json_object_get(e->manifest, "originals") : nullptr, &all);
     *awaiting_out = family_choose_rows(r, e, &all);
     family_restore(x, &all);
@@ -634,7 +621,7 @@ void family_undo_open(struct family_run *r)
         r->walk.state = family_state_json(r);
         r->walk.done = m->done = (uint64_t)r->state.done;
     }
-    if (json_object_size(r->state.changed) > 0 || dr_json_get_flag(r->job, "allow_triggers")) {
+    if (has_reset_and_deleted_rows(&r->state) || dr_json_get_flag(r->job, "allow_triggers")) {
         family_each_frame(r, note_resets);
     }
     family_choose(r);
