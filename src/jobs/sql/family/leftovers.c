@@ -190,7 +190,8 @@ static void report(struct search *s, const struct family_table *t, const struct 
                    bool may_have_rows, const char *option)
 {
     const enum dr_code rc = s->model->db->x.rc;
-    if (rc == DR_OK ? !may_have_rows : rc == DR_INPUT || rc == DR_NOT_FOUND) {
+    const bool is_incomparable = rc == DR_INPUT || rc == DR_NOT_FOUND;
+    if (is_incomparable || (rc == DR_OK && !may_have_rows)) {
         return;
     }
     if (rc != DR_OK || option == nullptr) {
