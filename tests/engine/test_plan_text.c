@@ -124,7 +124,7 @@ static void print_is_aligned_and_hides_secrets(void **state)
         "DRY RUN - nothing is touched\n"
         "tenant.drop of acme on mongodb://me:***@db/acme\n"
         "collections: acme.events, acme.orders, acme.settings\n"
-        "overrun: pauses if it finds more than 1,235,972\n"
+        "overrun: pauses above 1,235,972\n"
         "\n"
         "COLLECTION     STRATEGY      EFFICIENCY  STEPS  TO DELETE   OF TOTAL\n"
         "acme.events    shard-hashed  medium          4  1,234,667  1,234,667\n"

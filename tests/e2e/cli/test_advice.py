@@ -33,6 +33,7 @@ NOT_FOLLOWED = {
     },
     "it comes during a run or a rollback, and the tables make only plans": {
         "adapters/opensearch/erase.c": "allow_misfits",
+        "adapters/postgres_mysql/table.c": "allow_no_key",
         "adapters/qdrant/erase.c": "--irreversible",
         "jobs/sql/run/job.c": "--with-children",
         "sql/dest/create.c": "--dest",
@@ -46,7 +47,7 @@ NOT_FOLLOWED = {
         "jobs/sql/family/guard.c": "allow_no_key",
     },
     "the remedy depends on the code of a trigger": {
-        "sql/rows/trial.c": "--relation --with-children",
+        "sql/rows/trial.c": "--relation --with-children allow_triggers",
     },
     "it takes very much data": {
         "adapters/qdrant/description/purge.c": "allow_scan",
@@ -58,6 +59,7 @@ NOT_FOLLOWED = {
     },
     "it takes a cluster, a second database or a server with special settings": {
         "sql/walk/sight.c": "allow_row_security",
+        "sql/walk/undo_check.c": "allow_misfits",
         "adapters/manticore/command.c": "--remove",
         "adapters/opensearch/capability.c": "--drop-indices --irreversible",
         "adapters/qdrant/description/purge.c": "irreversible",

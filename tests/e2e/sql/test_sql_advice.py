@@ -90,8 +90,8 @@ EVERYWHERE = [
 ]
 ON_SERVERS = [
     Advice("jobs/sql/purge/plan.c", "allow_no_key", "sql mask --url $URL --table loose --mask n=null --where n=1"),
-    Advice("adapters/postgres_mysql/table.c", "allow_no_key", f"{PURGE} --table loose --where 'n < 9'"),
-    Advice("adapters/postgres_mysql/table.c", "allow_no_key", f"{RUN} 'DELETE FROM loose WHERE n < 9'"),
+    Advice("jobs/sql/purge/plan.c", "allow_no_key", f"{PURGE} --table loose --where 'n < 9'"),
+    Advice("jobs/sql/purge/plan.c", "allow_no_key", f"{RUN} 'DELETE FROM loose WHERE n < 9'"),
     Advice("sql/dest/survey.c", "--dest-database",
            f"{FEW} --dest $URL --into old --dest-database nowhere", "$DATABASE"),
 ]

@@ -131,7 +131,9 @@ refusals() {
     DROVER_FAULT=plan.light_scan=limit:100 purge --table t --where 'e < 40' --order-by name --yes >"$out" 2>&1 || code=$?
     truth "$kind: a key without an index ($code)" [ "$code" != 0 ]
     if [ "$dialect" != sqlite ]; then
-        expect_error 4 "$kind: a table without a key" UNSUPPORTED 'allow-no-key' -- purge --table keyless --where 'a = 1' --yes
+        export DROVER_FAULT=plan.light_scan=limit:1
+        expect_error 3 "$kind: a table without a key" REFUSED 'allow-no-key' -- purge --table keyless --where 'a = 1' --yes
+        unset DROVER_FAULT
         same "$kind: its rows stay" "$(count keyless)" 4
     fi
     truth "$kind: nothing was enqueued" [ ! -e "$DROVER_DATA/queue.db" ]

@@ -206,7 +206,7 @@ def a_table_that_is_emptied_meanwhile_selects_no_more(db):
 @case(*SOME, long=ALL)
 def the_limit_that_the_plan_names_holds_after_a_kill(db):
     db.fill("grown", "id int PRIMARY KEY, selected_at int", "n, CASE WHEN n <= 120 THEN 1 END")
-    assert "more than 180" in db.purge("grown", "selected_at = 1", "--dry-run", "--verbose")
+    assert "pauses above 180" in db.purge("grown", "selected_at = 1", "--dry-run")
     db.purge("grown", "selected_at = 1", fault="erase.after=kill", code=KILLED)
     db.sql("UPDATE grown SET selected_at = 1;")
     for left in 420, 330:
