@@ -77,7 +77,8 @@ def add_insert_trigger(database, statement):
     if database.site.kind != "postgres":
         database.execute(f"{head} BEGIN {statement}; END")
         return ["DROP TRIGGER greets"]
-    database.execute(f"CREATE FUNCTION greets() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN {statement}; RETURN NEW; END'",
+    database.execute("CREATE FUNCTION greets() RETURNS trigger LANGUAGE plpgsql"
+                     f" AS 'BEGIN {statement}; RETURN NEW; END'",
                      f"{head} EXECUTE FUNCTION greets()")
     return ["DROP FUNCTION greets CASCADE"]
 

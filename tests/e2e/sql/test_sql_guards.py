@@ -138,7 +138,8 @@ def a_trigger_that_keeps_to_its_own_row_needs_no_consent(db):
 
     whole = db.rows("note")
     place = "--url", db.url, "--where", "id < 4", "--yes", "--table"
-    for words in (("update", *place, "note", "--set", "body = 'other'"), ("mask", *place, "note", "--mask", "body=null"),
+    for words in (("update", *place, "note", "--set", "body = 'other'"),
+                  ("mask", *place, "note", "--mask", "body=null"),
                   ("purge", *place, "cart", "--with-children")):
         db.drover("sql", *words)
         assert len(set(whole) - set(db.rows("note"))) == 3, words

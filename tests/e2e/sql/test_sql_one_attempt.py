@@ -65,7 +65,7 @@ def the_printed_command_runs(site):
 def a_table_without_key_and_index_takes_one_attempt_and_shows_no_password(site):
     site.fill("log", "n int", "n")
     run = run_drover(site.data, "sql", "purge", f"--url={site.url}", "--table", "log", "--where", "n = 7", "--yes",
-                     "--json", code=INPUT, fault="plan.light_scan=limit:100")
+                     "--json", code=REFUSED, fault="plan.light_scan=limit:100")
     same(keys_of(error_of(run)), ["allow_no_key", "allow_scan"])
     assert site.password_url not in run.stderr, run.stderr
     run_command(["sh", "-c", error_of(run)["command"].replace("***", site.password_url)])

@@ -269,7 +269,8 @@ def only_a_replacement_of_texts_needs_no_where(site):
                    "body = replace(body, 'old', 'new'), title = NULL", "body = replace(body, 'old', title)",
                    "body = replace(body, body, 'new')"):
         assert "--allow-all" in run(site, f"UPDATE posts SET {values}", code=3), values
-    run(site, "UPDATE posts SET body = REPLACE(replace(body, 'old', 'new'), 'see', 'a'), title = replace(title, 'o', '')")
+    run(site, "UPDATE posts SET body = REPLACE(replace(body, 'old', 'new'), 'see', 'a'),"
+        " title = replace(title, 'o', '')")
     assert len(site.rows("posts", "body = 'a new' AND title = 'ld'")) == 9
 
 

@@ -237,7 +237,8 @@ def a_text_is_not_taken_for_a_number(db):
 @case("mariadb")
 def texts_of_rows_that_a_subquery_passes_over_need_no_decision(db):
     db.fill("options", "id int PRIMARY KEY, name varchar(40) UNIQUE, value text",
-            "n, concat(if(n % 2, 'cache_', 'until_'), (n + 1) div 2), if(n % 2, if(n < 9, '', 'abc'), n * 300000000)", 12)
+            "n, concat(if(n % 2, 'cache_', 'until_'), (n + 1) div 2), if(n % 2, if(n < 9, '', 'abc'), n * 300000000)",
+            12)
     due = ("name LIKE 'cache%' AND EXISTS (SELECT 1 FROM options b WHERE b.value < 1700000000"
            " AND b.name = concat('until_', substring(options.name, 7)))")
     db.sql("UPDATE options SET value = 'never' WHERE name = 'until_6';")
