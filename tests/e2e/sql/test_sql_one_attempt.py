@@ -10,7 +10,7 @@ import pty
 import sys
 
 import paths  # noqa: F401
-from harness import INPUT, REFUSED, ask, case, run_cases, run_command, run_drover, same, serving
+from harness import REFUSED, ask, case, run_cases, run_command, run_drover, same, serving
 from sql_site import open_site
 
 ENGINES = ("sqlite", "postgres", "mariadb")
