@@ -48,7 +48,8 @@ def a_pattern_that_matches_nothing_is_reported(db):
     assert "invoces" in said and "elsewhere" not in said, said
     db.purge("invoices", "id = 1", "--accept", "unmatched-protect:invoces", *config)
     for said in (db.drover("health", *config), db.drover("stores", "--connect", *config),
-                 db.purge("invoices", "id = 2", "--dry-run", "--accept", "unmatched-protect:invoces", *config)):
+                 db.purge("invoices", "id = 2", "--dry-run", "--verbose", "--accept", "unmatched-protect:invoces",
+                          *config)):
         assert "invoces" in said and "elsewhere" in said and "item?" not in said, said
 
 
