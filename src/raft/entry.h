@@ -64,6 +64,8 @@ struct dr_section {
      * With `is_restore`, `before` is unknown and the files on disk are compared instead. */
     enum dr_code (*write_files)(const char *dir, bool is_restore, const void *before,
                                 const void *after, uint64_t index, struct dr_err *err);
+    /* Appends the entries that replace the clear passwords in `state`. May block. */
+    enum dr_code (*list_sealing_entries)(const void *state, json_t *entries, struct dr_err *err);
 };
 
 /* Reference counts of immutable states. Dropping returns true for the last reference; all writes

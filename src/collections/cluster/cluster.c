@@ -185,6 +185,10 @@ enum dr_code dr_cluster_start(const struct dr_cluster_config *config, struct dr_
                               struct dr_err *err)
 {
     const struct cluster_tuning tuning = {.discovery_ms = DISCOVERY_MS};
+    struct dr_err why = {};
+    if (dr_upgrade_seal_passwords(config, &why) != DR_OK) { /* the next start tries again */
+        dr_log_err(config->log, DR_LOG_WARN, "the catalog's passwords are not yet encrypted", &why);
+    }
     return dr_cluster_start_tuned(config, &tuning, out, err);
 }
 

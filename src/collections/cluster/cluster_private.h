@@ -8,6 +8,10 @@
 /* --- keeper.c --- */
 void *dr_keeper_main(void *cluster);
 
+/* --- upgrade.c --- */
+DR_MUST enum dr_code dr_upgrade_seal_passwords(const struct dr_cluster_config *config,
+                                               struct dr_err *err);
+
 /* --- shapes.c: Qdrant's JSON --- */
 json_t *dr_shape_collection(struct dr_cluster *c, const struct dr_catalog *cat,
                             const struct dr_collection_info *info);

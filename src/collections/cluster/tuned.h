@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Starts a peer with the settings that only tests change. */
+/* Starts a peer with settings that users cannot change. */
 #pragma once
 
 #include "collections/cluster/cluster.h"

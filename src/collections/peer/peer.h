@@ -47,7 +47,7 @@ struct peer_call {
 /* Sends calls to peers; tests replace it. Fills failure, reply, detail of every call. */
 typedef void peer_ask_fn(void *arg, struct dr_cluster *from, struct peer_call *call, uint32_t count,
                          uint64_t timeout_ms);
-/* What only tests change. */
+/* What users cannot change. */
 struct cluster_tuning {
     peer_ask_fn *ask; /* NULL: HTTP */
     void *ask_arg;

@@ -686,6 +686,7 @@ static const struct dr_apply_named operations[] = {
     {"table_release", apply_release},
     {"table_remove", apply_remove},
     {"table_reserve", apply_reserve},
+    {"table_seal", table_apply_seal},
     {"table_switch", apply_switch},
     {"table_undrop", apply_undrop},
     {"table_up", table_apply_up},
@@ -702,6 +703,7 @@ static const struct dr_section section = {
     .encode = dr_table_set_encode,
     .decode = dr_table_set_decode,
     .write_files = dr_table_write_files,
+    .list_sealing_entries = table_list_sealing_entries,
 };
 
 const struct dr_section *dr_tables_section(void)

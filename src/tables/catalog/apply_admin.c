@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Applies the entries about dead nodes, failovers and holds. Pure. */
+/* Applies the entries about dead nodes, the URLs of nodes, and holds. Pure. */
 #include <string.h>
 
 #include "base/json_build.h"
@@ -61,7 +61,8 @@ enum dr_code table_apply_up(struct dr_apply *a)
     return DR_OK;
 }
 
-enum dr_code table_apply_failover(struct dr_apply *a)
+/* Routers hear only of a change that moves the node. */
+static void set_url(struct dr_apply *a, bool is_moved)
 {
     struct table_apply_head h;
     struct dr_table_draft d;
@@ -75,12 +76,25 @@ enum dr_code table_apply_failover(struct dr_apply *a)
     uint32_t node = t == nullptr ? UINT32_MAX : table_apply_find_node(&t->info, name);
     if (node == UINT32_MAX || strcmp(t->info.uuid, h.uuid) != 0 ||
         strcmp(t->info.node[node].url, url) == 0) {
-        return DR_OK;
+        return;
     }
     dr_table_draft_begin(&d, a->arena, t, 0);
     d.node[node].url = url;
-    d.info.version++;
+    if (is_moved) {
+        d.info.version++;
+    }
     table_apply_finish(a, &d);
+}
+
+enum dr_code table_apply_failover(struct dr_apply *a)
+{
+    set_url(a, true);
+    return DR_OK;
+}
+
+enum dr_code table_apply_seal(struct dr_apply *a)
+{
+    set_url(a, false);
     return DR_OK;
 }
 

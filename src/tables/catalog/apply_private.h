@@ -30,3 +30,4 @@ enum dr_code table_apply_down(struct dr_apply *a);
 enum dr_code table_apply_up(struct dr_apply *a);
 enum dr_code table_apply_grace_period(struct dr_apply *a);
 enum dr_code table_apply_failover(struct dr_apply *a);
+enum dr_code table_apply_seal(struct dr_apply *a);

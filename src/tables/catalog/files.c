@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Writes DIR/tables/NAME.json for each sharded table: {"v", "log_index", "record", "urls"}. The
- * URLs may hold passwords of earlier releases, which are not sealed, so the files have mode 0600.
+ * URLs of a cluster may hold clear passwords of earlier releases, so the files have mode 0600.
  *
  * The files only mirror the log. Each carries the index of its change, so replaying the log does
  * not set it back. A dropped table leaves UUID.dropped with that index, until a snapshot includes

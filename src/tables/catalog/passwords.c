@@ -57,3 +57,31 @@ enum dr_code dr_table_seal_entry(const struct dr_table_set *set, json_t *entry, 
     }
     return seal_url(t, entry, err);
 }
+
+static enum dr_code list_for_table(const struct dr_table_info *t, json_t *entries,
+                                   struct dr_err *err)
+{
+    for (const struct dr_table_node *n = t->node; n < t->node + t->node_count; n++) {
+        if (dr_sealed_url_is_in(n->url)) {
+            continue;
+        }
+        /* Any operation may send this entry, so the table's own UUID stands in for one. */
+        DR_AUTO(json)
+        json_t *entry =
+            json_pack("{s:s, s:s, s:s, s:s, s:s, s:s}", "op", "table_seal", "name", t->name, "uuid",
+                      t->uuid, "operation", t->uuid, "node", n->name, "url", n->url);
+        DR_TRY(seal_url(nullptr, entry, err));
+        if (dr_sealed_url_is_in(dr_json_get_string(entry, "url"))) {
+            DR_TRY(dr_json_add(entries, json_incref(entry), err));
+        }
+    }
+    return DR_OK;
+}
+
+enum dr_code table_list_sealing_entries(const void *set, json_t *entries, struct dr_err *err)
+{
+    for (uint32_t i = 0; i < dr_table_set_count(set); i++) {
+        DR_TRY(list_for_table(dr_table_set_at(set, i), entries, err));
+    }
+    return DR_OK;
+}

@@ -26,6 +26,7 @@
  *  table_drop, table_undrop, table_remove
  *  table_down    {"node"}, in any state and by any operation; table_up {"node"}, when ready
  *  table_failover {"node","url"}, in any state and by any operation
+ *  table_seal    {"node","url"}: the same for a URL that differs only in its sealed password
  *  table_hold    {"from","until"}: compare-and-set of the end of the operation's hold (record.h)
  *  table_layout  {"from","to","rf","holders":[[names] per shard]}: compare-and-set of all shards;
  *                "from" and "to" are stems (below), and equal ones change nothing

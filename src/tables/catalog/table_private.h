@@ -74,3 +74,4 @@ DR_MUST enum dr_code dr_table_write_files(const char *dir, bool is_restore, cons
 
 /* A stored URL with its password, or with *** if the key is missing. Free it with dr_free. */
 char *table_open_url(const char *stored);
+enum dr_code table_list_sealing_entries(const void *set, json_t *entries, struct dr_err *err);

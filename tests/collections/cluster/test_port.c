@@ -310,6 +310,66 @@ static void every_peer_of_a_cluster_is_a_door(void **state)
     world_stop(&w);
 }
 
+static bool folder_has(const char *text)
+{
+    DR_AUTO(free) char *command = dr_asprintf("grep -rqF '%s' %s", text, folder);
+    return system(command) == 0;
+}
+
+static enum dr_code change_unsealed(void *arg, const json_t *entry, struct dr_err *err)
+{
+    return dr_cluster_change_section(arg, entry, err);
+}
+
+/* As 0.6.0 left it, with the passwords in the log, in two snapshots and in the table's file. */
+static void make_unsealed_folder(void)
+{
+    DR_AUTO(free) char *dir = dr_asprintf("%s/cluster", folder);
+    const struct dr_cluster_config config = {
+        .section = dr_tables_section(), .dir = dir, .raft_id = 7};
+    const struct cluster_tuning tuning = {.snapshot_threshold = 2};
+    struct dr_cluster *c = nullptr;
+    struct dr_err err = {};
+    assert_int_equal(dr_cluster_start_tuned(&config, &tuning, &c, &err), DR_OK);
+    const struct dr_catalog_port port = {.arg = c, .change = change_unsealed};
+    must_change(&port, RESERVE);
+    must_change(&port, READY);
+    must_change(&port, BEGIN);
+    must_change(&port, SWITCH);
+    dr_cluster_stop(c);
+    assert_true(folder_has(":secret@"));
+}
+
+static json_t *read_record(void)
+{
+    struct dr_err err = {};
+    json_t *record = nullptr;
+    assert_int_equal(dr_port_read_file_with_secrets(folder, "t", &record, &err), DR_OK);
+    return record;
+}
+
+static void clear_passwords_of_an_earlier_release_leave_the_folder(void **state)
+{
+    (void)state;
+    struct dr_catalog_port port;
+    char holder[32];
+    make_unsealed_folder();
+    DR_AUTO(json) json_t *before = read_record();
+
+    for (int start = 0; start < 2; start++) {
+        struct dr_cluster *c = start_alone();
+        dr_cluster_port(c, &port);
+        must_change(&port, BEGIN); /* the operation in progress repeats its entry */
+        read_holder(&port, holder, sizeof holder);
+        dr_cluster_stop(c);
+
+        DR_AUTO(json) json_t *after = read_record();
+        assert_string_equal(holder, "b");
+        assert_true(json_equal(before, after));
+        assert_false(folder_has(":secret@"));
+    }
+}
+
 #define T(name) cmocka_unit_test_setup_teardown(name, open_folder, drop_folder)
 
 int main(void)
@@ -322,6 +382,7 @@ int main(void)
         T(the_folder_of_a_cluster_is_left_to_its_daemon),
         T(files_can_be_read_while_the_peer_runs_and_without_it),
         T(the_verbs_show_tables_and_where_rows_are),
+        T(clear_passwords_of_an_earlier_release_leave_the_folder),
         T(every_peer_of_a_cluster_is_a_door),
     };
     return cmocka_run_group_tests(tests, nullptr, nullptr);
