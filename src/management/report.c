@@ -258,7 +258,7 @@ enum dr_code dr_report_text(struct dr_queue *q, int64_t op_id, uint32_t rows_max
     if (s.conflicts != nullptr) {
         dr_conflicts_print(op_id, s.conflicts, DR_CONFLICTS_SHOWN_MAX, out);
     }
-    if (dr_op_is_incomplete(&s.op) || dr_cause_is_undo_partial(&s.op)) {
+    if (dr_cause_is_undo_partial(&s.op)) {
         dr_show_incomplete(&s.op, out);
         dr_str_addc(out, '\n');
     }

@@ -103,6 +103,9 @@ enum dr_exit dr_exit_of_op(const struct dr_op *op, bool is_undo_asked)
         if (is_undo_asked) {
             return DR_EXIT_FAILED;
         }
+        if (dr_cause_is_undo_partial(op)) {
+            return DR_EXIT_BLOCKED;
+        }
         return op->items_skipped > 0 ? DR_EXIT_SKIPPED : DR_EXIT_DONE;
     case DR_O_PAUSING:
     case DR_O_PAUSED:

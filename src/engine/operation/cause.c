@@ -42,14 +42,14 @@ static enum dr_code find_wait(struct dr_queue *q, const struct dr_op *op, enum d
 
 bool dr_cause_is_undo_partial(const struct dr_op *op)
 {
-    const bool has_conflicts = op->status == DR_O_ROLLED_BACK && op->items_conflict > 0;
-    return op->source_op == 0 && (has_conflicts || dr_op_is_incomplete(op));
+    const enum dr_op_status ended = op->source_op == 0 ? DR_O_ROLLED_BACK : DR_O_DONE;
+    return (op->status == ended && op->items_conflict > 0) || dr_op_is_incomplete(op);
 }
 
 bool dr_cause_keeps_archive(const struct dr_op *op)
 {
-    return dr_cause_is_undo_partial(op) && !dr_uid_is_private(op->uid) && op->archive_until != 0 &&
-           !op->is_archive_expired;
+    return op->source_op == 0 && dr_cause_is_undo_partial(op) && !dr_uid_is_private(op->uid) &&
+           op->archive_until != 0 && !op->is_archive_expired;
 }
 
 static enum dr_code find_cause(struct dr_queue *q, const struct dr_op *op, enum dr_cause *cause_out,
@@ -61,7 +61,7 @@ static enum dr_code find_cause(struct dr_queue *q, const struct dr_op *op, enum 
         *cause_out = op->pause_cause;
         return DR_OK;
     }
-    if (dr_op_is_incomplete(op) || dr_cause_is_undo_partial(op)) {
+    if (dr_cause_is_undo_partial(op)) {
         *cause_out = DR_CAUSE_INCOMPLETE;
         *code_out = op->items_damaged > 0 ? DR_CORRUPT : DR_CONFLICT;
         return DR_OK;

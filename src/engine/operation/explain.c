@@ -298,7 +298,7 @@ static void tell_undo(struct telling *t)
 {
     const struct dr_op *op = t->op;
     char when[TEXT_BYTES];
-    if (dr_op_is_incomplete(op) || dr_cause_is_undo_partial(op)) {
+    if (dr_cause_is_undo_partial(op)) {
         dr_str_add(t->out, op->source_op != 0 ? "The restore has ended, but "
                                               : "The rollback has ended, but ");
         dr_show_incomplete(op, t->out);
