@@ -328,6 +328,7 @@ struct dr_undo_check {
     bool may_rehearse;
     bool is_first;      /* nothing runs before this range, so what stops it now will stop the run */
     bool has_consent;   /* the range's permissions are the user's own, so triggers may be run */
+    bool tests_items;   /* out: a guard has looked at the selected items, so each slice needs it */
     uint64_t rehearsed; /* out: items that were erased and restored, and found equal */
     char obstacle[200]; /* out: why some or all of the undo is untested; may be "" */
     struct dr_warnings *warnings; /* for the plan, or NULL */

@@ -192,24 +192,30 @@ enum dr_code sharded_survey(void *impl, const char *spec, struct dr_survey *surv
     return rc;
 }
 
-static enum dr_code rehearse_shards(struct sharded_store *s, const struct dr_range *range,
-                                    struct dr_undo_check *check, struct dr_err *err)
+/* One shard with rows is enough for the rehearsal, but not for a guard that looks at rows. */
+static enum dr_code check_shards(struct sharded_store *s, const struct dr_range *range,
+                                 struct dr_undo_check *check, struct dr_err *err)
 {
     DR_TRY(sharded_begin(s, range->collection, err));
-    for (uint32_t i = 0; i < sharded_count(s) && check->rehearsed == 0; i++) {
+    for (uint32_t i = 0; i < sharded_count(s); i++) {
         struct sharded_copy copy;
-        check->obstacle[0] = '\0';
+        if (check->rehearsed == 0) {
+            check->obstacle[0] = '\0';
+        } else if (check->tests_items) {
+            check->may_rehearse = false;
+        } else {
+            break;
+        }
         DR_TRY(sharded_open(s, i, 0, range, &copy, err));
         DR_TRY(dr_store_check_undo(copy.node->store, &copy.range, check, err));
     }
     return DR_OK;
 }
 
-/* One shard with rows is enough for the rehearsal. */
 enum dr_code sharded_check_undo(void *impl, const struct dr_range *range,
                                 struct dr_undo_check *check, struct dr_err *err)
 {
     struct sharded_store *s = impl;
-    enum dr_code rc = rehearse_shards(s, range, check, err);
+    enum dr_code rc = check_shards(s, range, check, err);
     return check->is_erased ? sharded_end(s, rc, err) : rc;
 }

@@ -41,6 +41,24 @@ static void note_untested(struct dr_plan *p, const struct dr_plan_part *part, co
     }
 }
 
+/* The first slice has been checked, and only that one is rehearsed. May set check->misfit. */
+static enum dr_code check_later_slices(const struct dr_plan *p, struct dr_store *store,
+                                       struct dr_range range, struct dr_undo_check *check,
+                                       struct dr_err *err)
+{
+    for (uint64_t n = 1; n < dr_spool_count(p->request->slices); n++) {
+        struct dr_undo_check later = {.warnings = check->warnings};
+        DR_AUTO(free) char *spec = nullptr;
+        DR_TRY(dr_slices_spec(p->request, n, &spec, err));
+        range.spec = spec;
+        DR_TRY(dr_store_check_undo(store, &range, &later, err));
+        if (later.misfit[0] != '\0') {
+            dr_copy_text(check->misfit, sizeof check->misfit, later.misfit);
+        }
+    }
+    return DR_OK;
+}
+
 static enum dr_code check_part(struct dr_plan *p, struct dr_store *store, const char *request,
                                struct dr_plan_part *part, struct rehearsals *r, struct dr_err *err)
 {
@@ -58,6 +76,9 @@ static enum dr_code check_part(struct dr_plan *p, struct dr_store *store, const 
     }
     range.spec = range.is_spec_of_request ? request : range.spec;
     DR_TRY(dr_store_check_undo(store, &range, &check, err));
+    if (check.tests_items && range.is_spec_of_request) {
+        DR_TRY(check_later_slices(p, store, range, &check, err));
+    }
     if (check.misfit[0] != '\0') {
         dr_report_permitted(p->warnings, DR_LOSS_INCOMPLETE_UNDO, "allow_misfits",
                             "rows of %s will be rejected in a rollback: %s", part->collection,

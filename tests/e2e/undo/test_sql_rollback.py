@@ -311,6 +311,20 @@ def large_objects_need_a_decision_and_are_missed_by_the_rollback(db):
     assert roll_back(db) == (4, 0, 0)
 
 
+@case("postgres")
+def a_large_object_is_found_wherever_its_row_is(db):
+    db.fill("blobs", "id int PRIMARY KEY, content oid", "n, CASE WHEN n = 29000 THEN lo_from_bytea(0, 'x') END", 30000)
+    db.fill("spared", "id int PRIMARY KEY", "n", 5)
+    keys = pathlib.Path(db.folder + "-keys.csv")
+    keys.write_text("id\n" + "".join(f"{n}\n" for n in range(6, 30000)))
+    orphans = "--where", "NOT EXISTS (SELECT FROM spared WHERE spared.id = blobs.id)"
+    for selection in ("--where", "id > 5", "--concurrency", "2"), orphans, ("--keys-from", keys):
+        for children in (), ("--with-children",):
+            said = db.drover("sql", "purge", "--url", db.url, "--table", "blobs", *selection, *children, "--dry-run",
+                             code=REFUSED)
+            assert said.count("unarchived-large-objects:public.blobs --") == 1, said
+
+
 # ---- the rollback ----
 
 

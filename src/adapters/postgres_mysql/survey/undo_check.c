@@ -110,6 +110,7 @@ static enum dr_code doubt_if_met(struct checking *k, find_fn *find, const char *
     struct dr_sql_condition condition;
     bool is_met = false;
     DR_TRY(find(&k->table, &condition, err));
+    k->check->tests_items |= condition.sql != nullptr;
     DR_TRY(may_meet(k, "", condition.sql, &is_met, err));
     if (is_met) {
         dr_sql_undo_check_doubt(&k->table, topic, condition.reason, k->range.allows_misfits,
@@ -160,6 +161,7 @@ static enum dr_code guard_update(struct checking *k, struct dr_err *err)
     bool is_met = false;
     DR_TRY(sql_store_table_get(k->store, k->range.collection, &t, err));
     const struct dr_sql_condition fits = dr_sql_undo_check_update(&x, t->described, k->range.mask);
+    k->check->tests_items |= fits.sql != nullptr;
     DR_TRY(may_meet(k, "NOT ", fits.sql, &is_met, err));
     if (is_met && !k->range.allows_misfits) {
         return dr_sql_undo_check_refuse_update(k->range.collection, &fits, err);

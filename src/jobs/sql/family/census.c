@@ -413,16 +413,15 @@ static const char *count_leaf(struct family_model *m, struct family_table *t)
 
 bool family_census_has(struct family_model *m, const struct family_table *t, const char *condition)
 {
-    static const char query[] = "SELECT 1 FROM %s WHERE %s AND %s LIMIT 1";
     struct family_db *db = m->db;
     dr_sql_enter_zone(&db->x, m->zone);
-    bool has_row =
-        t->seed != nullptr && dr_sql_count(&db->x, query, t->quoted, t->seed, condition) > 0;
+    bool has_row = t->seed != nullptr && family_seed_has(m, t, condition);
     leave_zone(m);
     for (const struct family_link *l = t->links_up; l != nullptr && !has_row && !m->is_whole;
          l = l->next_up) {
         has_row = l->action == FAMILY_DELETE && leads_to_rows(l) &&
-                  dr_sql_count(&db->x, query, t->quoted, is_reached(m, l, nullptr), condition) > 0;
+                  dr_sql_count(&db->x, "SELECT 1 FROM %s WHERE %s AND %s LIMIT 1", t->quoted,
+                               is_reached(m, l, nullptr), condition) > 0;
     }
     return has_row;
 }

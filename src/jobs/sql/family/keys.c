@@ -51,6 +51,26 @@ void family_slices_attach(struct family_model *m, const struct dr_spool *slices)
     m->slices.spool = slices;
 }
 
+bool family_seed_has(struct family_model *m, const struct family_table *t, const char *condition)
+{
+    static const char query[] = "SELECT 1 FROM %s WHERE (%s) AND %s LIMIT 1";
+    struct family_db *db = m->db;
+    if (m->slices.spool == nullptr || m->slices.count == 0) {
+        return dr_sql_count(&db->x, query, t->quoted, t->seed, condition) > 0;
+    }
+    bool has_row = false;
+    for (uint64_t n = 0; !has_row && family_ok(db) && n < m->slices.count; n++) {
+        DR_AUTO(free) char *slice = nullptr;
+        DR_AUTO(str) struct dr_str seed = {};
+        db->x.rc = dr_spool_read(m->slices.spool, n, &slice, &db->err);
+        if (family_ok(db)) {
+            dr_sql_add_where(&seed, slice);
+            has_row = dr_sql_count(&db->x, query, t->quoted, seed.data, condition) > 0;
+        }
+    }
+    return has_row;
+}
+
 /* Goes backwards, so that the first slice stays the seed for a sample. */
 void family_slices_choose(struct family_model *m, struct family_table *t)
 {

@@ -205,7 +205,7 @@ static void report(struct search *s, const struct family_table *t, const struct 
     dr_str_addf(&s->options, " %s", option);
 }
 
-/* The seed would include the rows that are kept, and only one slice of a list. */
+/* The seed would include the rows that are kept. */
 static bool deletes_any(struct family_model *m, const struct family_table *t, const char *condition)
 {
     return t->seed != nullptr && t->rows == t->chosen - t->kept

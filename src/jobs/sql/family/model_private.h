@@ -425,6 +425,8 @@ void family_add_unstamped(const struct family_table *t, struct dr_str *out);
 
 /* ---- keys.c ---- */
 
+/* While planning: whether a row of the table's seed, or of any slice, meets the condition. */
+bool family_seed_has(struct family_model *m, const struct family_table *t, const char *condition);
 /* Fills the set of chosen rows from the slices, and counts them. */
 void family_slices_choose(struct family_model *m, struct family_table *t);
 /* While planning: lets the model read the request's slices, if it has any. */
