@@ -13,6 +13,7 @@
 #include "data/age.h"
 #include "data/decision.h"
 #include "sql/db/script.h"
+#include "sql/parse/parse.h"
 #include "sql/select/select.h"
 #include "sql/table/table.h"
 #include "sql/text/sqltext.h"
@@ -107,9 +108,8 @@ struct reading {
     const struct dr_sql_table *table;
     struct dr_arena *arena;
     enum use *use; /* for each column */
-    int depth;
-    int other_depth;  /* of the subquery that reads another table; 0: the tokens are in none */
-    int exists_depth; /* of the outermost EXISTS, likewise */
+    const char *text;
+    bool *is_of_other_row; /* for each byte of the text: such a column's name begins there */
 };
 
 static bool is_date(const struct dr_sql_column *c)
@@ -118,38 +118,64 @@ static bool is_date(const struct dr_sql_column *c)
            c->logical == DR_LOGICAL_TIMESTAMPTZ;
 }
 
-static bool is_name(const struct reading *r, struct dr_sql_token t, const char *name)
+/* Whether the WHERE of a subquery has "a.name = b.name". */
+static bool is_joined_on(const struct dr_syntax *s, const struct dr_node *select, const char *name)
 {
-    return t.len > 0 && t.at[0] != '\'' && strcasecmp(dr_sql_token_name(t, r->arena), name) == 0;
+    const struct dr_node *where = dr_node_child(select, DR_NODE_WHERE);
+    struct dr_nodes terms = {};
+    dr_nodes_add_terms(s, &terms, where == nullptr ? nullptr : where->first);
+    for (size_t i = 0; i < terms.count; i++) {
+        const struct dr_node *term = terms.at[i];
+        if (dr_node_equates_columns(s, term) && dr_syntax_is_named(s, term->first->name, name) &&
+            dr_syntax_is_named(s, term->last->name, name)) {
+            return true;
+        }
+    }
+    return false;
 }
 
-static bool reads_own_table(const struct reading *r, struct dr_sql_token select)
+/* In an EXISTS, an alias of the same table names another row, unless the key joins the two. */
+static bool is_partner(const struct dr_syntax *s, const struct dr_sql_table *t,
+                       const struct dr_node *table)
 {
-    struct dr_sql_token t = select;
-    while (t.len > 0 && !dr_sql_token_is(t, "from")) {
-        t = dr_sql_token_after(t);
+    const struct dr_node *select = dr_node_above(table, DR_NODE_SELECT);
+    const struct dr_node *query = dr_node_above(select, DR_NODE_QUERY);
+    if (query == nullptr || !dr_syntax_is(s, query->from - 2, "exists")) {
+        return false;
     }
-    do {
-        t = dr_sql_token_after(t);
-    } while (dr_sql_token_is(t, "only .") || dr_sql_token_is(dr_sql_token_after(t), "."));
-    return dr_sql_token_is(t, "(") || is_name(r, t, r->table->name);
+    for (uint32_t k = 0; k < t->key.count; k++) {
+        if (!is_joined_on(s, select, t->column[t->key.at[k]].name)) {
+            return true;
+        }
+    }
+    return false;
 }
 
-static void follow_subqueries(struct reading *r, struct dr_sql_token before, struct dr_sql_token t)
+/* A name without a qualifier is taken for a column of the subquery's first table. */
+static bool is_of_other_row(const struct dr_syntax *s, const struct dr_sql_table *t,
+                            const struct dr_node *column)
 {
-    r->depth += dr_sql_token_is(t, "(") - dr_sql_token_is(t, ")");
-    if (r->depth < r->other_depth) {
-        r->other_depth = 0;
+    const struct dr_node *from = dr_node_child(dr_node_above(column, DR_NODE_SELECT), DR_NODE_FROM);
+    const bool is_qualified = dr_syntax_qualifier(s, column->name) != DR_NO_TOKEN;
+    const struct dr_node *table =
+        is_qualified ? dr_node_table_of(s, column) : dr_node_child(from, DR_NODE_TABLE);
+    if (table == nullptr || table->name == DR_NO_TOKEN) {
+        return false;
     }
-    if (r->depth < r->exists_depth) {
-        r->exists_depth = 0;
+    return !dr_syntax_is_named(s, table->name, t->name) ||
+           (is_qualified && is_partner(s, t, table));
+}
+
+static bool *mark_other_rows(const struct dr_sql_table *t, const char *text, struct dr_arena *a)
+{
+    const struct dr_syntax s = dr_syntax_of(t->dialect, text, a);
+    bool *marks = dr_calloc(strlen(text) + 1, sizeof *marks);
+    DR_NODE_ALL (n, s.root) {
+        if (n->kind == DR_NODE_COLUMN) {
+            marks[s.token[n->name].at - text] = is_of_other_row(&s, t, n);
+        }
     }
-    if (r->exists_depth == 0 && dr_sql_token_is(before, "exists")) {
-        r->exists_depth = r->depth;
-    }
-    if (r->other_depth == 0 && dr_sql_token_is(t, "select") && !reads_own_table(r, t)) {
-        r->other_depth = r->depth;
-    }
+    return marks;
 }
 
 /* As in "at > X" and "X <= at", but not in "X - at > Y". */
@@ -182,17 +208,9 @@ static enum use use_of(const struct test *test, const struct dr_sql_column *c,
 static void note_columns(struct reading *r, const struct test *test)
 {
     struct dr_sql_token before = test->before;
-    struct dr_sql_token qualifier = {};
     for (struct dr_sql_token t = dr_sql_token_after(before); t.at < test->end.at;
          before = t, t = dr_sql_token_after(t)) {
-        follow_subqueries(r, before, t);
-        if (dr_sql_token_is(t, ".")) {
-            qualifier = before;
-        }
-        /* In an EXISTS over the same table, an alias names another row. */
-        const bool is_of_partner = r->exists_depth > 0 && dr_sql_token_is(before, ".") &&
-                                   !is_name(r, qualifier, r->table->name);
-        if (r->other_depth > 0 || is_of_partner || t.at[0] == '\'' || dr_is_digit(t.at[0])) {
+        if (r->is_of_other_row[t.at - r->text] || t.at[0] == '\'' || dr_is_digit(t.at[0])) {
             continue;
         }
         const char *name = dr_sql_token_name(t, r->arena);
@@ -280,7 +298,9 @@ enum dr_code dr_sql_placeholders_count(struct dr_sqldb *db, const char *schema, 
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, nullptr, err);
     x.zone = x.dialect == DR_SQL_SQLITE ? nullptr : p->zone;
     DR_AUTO(free) enum use *use = dr_calloc(t->column_count + 1, sizeof *use);
-    struct reading r = {.table = t, .arena = x.arena, .use = use};
+    DR_AUTO(free) bool *marks = mark_other_rows(t, p->written, x.arena);
+    struct reading r = {
+        .table = t, .arena = x.arena, .use = use, .text = p->written, .is_of_other_row = marks};
     struct test test = {.end = {p->written, 0}};
     do {
         test = read_test(test.end);

@@ -106,6 +106,17 @@ const struct dr_node *dr_node_sole(const struct dr_syntax *s, const struct dr_no
     return n != nullptr && n->kind == kind ? n : nullptr;
 }
 
+bool dr_node_equates_columns(const struct dr_syntax *s, const struct dr_node *expression)
+{
+    if (expression == nullptr || expression->kind != DR_NODE_TERM || expression->first == nullptr) {
+        return false;
+    }
+    const struct dr_node *left = expression->first, *right = expression->last;
+    return left->kind == DR_NODE_COLUMN && right->kind == DR_NODE_COLUMN &&
+           left->from == expression->from && dr_syntax_is(s, left->upto, "=") &&
+           right->from == left->upto + 1 && right->upto == expression->upto;
+}
+
 void dr_nodes_add(const struct dr_syntax *s, struct dr_nodes *list, const struct dr_node *n)
 {
     dr_array_grow(s->arena, &list->at, sizeof(void *), list->count, &list->room);

@@ -148,6 +148,9 @@ const struct dr_node *dr_node_unwrap(const struct dr_syntax *s, const struct dr_
 const struct dr_node *dr_node_sole(const struct dr_syntax *s, const struct dr_node *expression,
                                    enum dr_node_kind kind);
 
+/* Whether the expression is just "column = column". Its two children are then those. */
+bool dr_node_equates_columns(const struct dr_syntax *s, const struct dr_node *expression);
+
 #define DR_NODE_CHILDREN(n, of)                                                                    \
     for (const struct dr_node *(n) = (of) == nullptr ? nullptr : (of)->first; (n) != nullptr;      \
          (n) = (n)->next)

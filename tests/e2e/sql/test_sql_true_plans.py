@@ -225,9 +225,13 @@ def only_a_test_of_the_age_is_warned_of(site):
     for where, expected in (("id > 2 AND 1500000000 >= at", [5]), ("NOT (at > 1500000000)", [7]),
                             ("at BETWEEN 0 AND 1500000000", [7]), ("1800000000 - at > 86400", [7]),
                             ("id IN (SELECT id FROM actions a WHERE a.at < 1500000000 AND id < 4)", [3]),
+                            ("EXISTS (SELECT 1 FROM actions a WHERE a.id = actions.id AND a.at < 1500000000)", [7]),
+                            ("EXISTS (SELECT 1 FROM actions a WHERE a.id = actions.id + 1 AND a.at < 1500000000)", []),
+                            ("id IN (SELECT a.id FROM (SELECT 2 AS id) b JOIN actions a ON a.id = b.id"
+                             " WHERE a.at < 1500000000)", [1]),
                             ("tries < 3", []), ("id < 9 AND tries < 1500000000", []), ("at = 0", []),
                             ("at = 0 OR at < 1500000000", []), ("at > 1500000000 OR id < 3", [])):
-        assert undated(site, where) == expected, where
+        assert undated(site, where, "--accept", "unchecked-rows:actions") == expected, where
 
 
 @case(*ALL)
