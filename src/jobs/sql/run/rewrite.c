@@ -459,49 +459,6 @@ static bool names_partitions(const struct rewriting *r)
     return dr_syntax_is(r->syntax, r->part->target->name + 1, "partition");
 }
 
-static bool is_text_literal(const struct rewriting *r, const struct dr_node *n)
-{
-    return n != nullptr && n->upto == n->from + 1 &&
-           *dr_syntax_token(r->syntax, n->from).at == '\'';
-}
-
-/* The first argument if the expression is replace(argument, 'a', 'b'), or NULL. */
-static const struct dr_node *replaced_in(const struct rewriting *r, const struct dr_node *value)
-{
-    const struct dr_node *call = dr_node_sole(r->syntax, value, DR_NODE_CALL);
-    if (call == nullptr || !dr_syntax_is(r->syntax, call->name, "replace") ||
-        call->first == nullptr) {
-        return nullptr;
-    }
-    const struct dr_node *from = call->first->next;
-    return is_text_literal(r, from) && is_text_literal(r, from->next) ? call->first : nullptr;
-}
-
-/* As in "body = replace(replace(body, 'a', 'b'), 'c', 'd')", for a column of texts. */
-static bool replaces_text(const struct rewriting *r, const struct dr_node *assignment)
-{
-    const char *name = dr_syntax_name(r->syntax, assignment->first->name);
-    const struct dr_sql_column *target = dr_sql_table_column(r->table, name);
-    const struct dr_node *value = replaced_in(r, assignment->last);
-    while (replaced_in(r, value) != nullptr) {
-        value = replaced_in(r, value);
-    }
-    const struct dr_node *column = dr_node_sole(r->syntax, value, DR_NODE_COLUMN);
-    return target != nullptr && target->logical == DR_LOGICAL_TEXT && column != nullptr &&
-           dr_syntax_is_named(r->syntax, column->name, name);
-}
-
-/* Such an UPDATE changes only the rows that contain its texts, so it has not lost its WHERE. */
-static bool only_replaces_texts(const struct rewriting *r)
-{
-    for (size_t i = 0; i < r->assignments.count; i++) {
-        if (!replaces_text(r, r->assignments.at[i])) {
-            return false;
-        }
-    }
-    return r->assignments.count > 0 && r->sources.count == 1;
-}
-
 /* Whether a query of WITH reads itself. */
 static bool is_recursive(const struct rewriting *r, const struct dr_node *table)
 {
@@ -584,7 +541,7 @@ enum dr_code dr_sql_run_rewrite(const struct dr_sql_run_statement *s, size_t par
     list_sources(&r, dr_node_child(change, DR_NODE_TABLES));
     list_sources(&r, dr_node_child(change, DR_NODE_FROM));
     list_assignments(&r);
-    out->means_all_rows = !out->has_condition && only_replaces_texts(&r);
+    out->means_all_rows = !out->has_condition && all_rows_are_meant(&r);
     check_chained_values(&r);
     find_reason_to_keep(&r);
     rename_all(&r);

@@ -77,3 +77,8 @@ void lookup_rewrite(struct rewriting *r);
 bool once_needs_order(const struct rewriting *r);
 /* Fills the job, with r->why_kept as its reason. May refuse. */
 void once_rewrite(struct rewriting *r, const json_t *variables);
+
+/* ---- all_rows.c ---- */
+
+/* For a statement without a condition. Needs r->sources and r->assignments. */
+bool all_rows_are_meant(const struct rewriting *r);
