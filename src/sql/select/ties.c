@@ -224,12 +224,22 @@ static const char *text_at(const json_t *link, const char *key, size_t i)
     return json_string_value(json_array_get(json_object_get(link, key), i));
 }
 
-const json_t *selection_only_link(const json_t *links, const char *child)
+/* To reset a column changes nothing for a text that does not read it. */
+static bool may_matter(const json_t *link, const char *text)
+{
+    bool is_read = false;
+    DR_JSON_EACH (column, json_object_get(link, "from")) {
+        is_read |= dr_sql_has_name(text, json_string_value(column));
+    }
+    return is_read || dr_json_get_flag(link, "deletes");
+}
+
+const json_t *selection_only_link(const json_t *links, const char *child, const char *text)
 {
     const json_t *last[2] = {nullptr, nullptr};
     size_t count[2] = {0, 0};
     DR_JSON_EACH (link, links) {
-        if (strcasecmp(child, dr_json_get_string(link, "child")) == 0) {
+        if (strcasecmp(child, dr_json_get_string(link, "child")) == 0 && may_matter(link, text)) {
             last[dr_json_get_flag(link, "deletes")] = link;
             count[dr_json_get_flag(link, "deletes")]++;
         }
@@ -261,7 +271,7 @@ static const char *own_table(const struct selection_proof *p, const struct scope
         }
         return is_own ? p->table->name : nullptr;
     }
-    const json_t *link = selection_only_link(p->links, name_at(p, source->name));
+    const json_t *link = selection_only_link(p->links, name_at(p, source->name), p->syntax->text);
     for (size_t i = 0; i < dr_json_get_length(link, "from"); i++) {
         const struct tie t = {source, text_at(link, "from", i), dr_json_get_text(link, "parent"),
                               text_at(link, "to", i)};

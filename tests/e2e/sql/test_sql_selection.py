@@ -136,6 +136,19 @@ def a_subquery_on_a_child_table_is_not_affected_by_the_purge(db):
         db.sql("DELETE FROM owned WHERE id = 999;")
 
 
+@case(*SOME, long=ALL)
+def a_second_reset_column_of_a_child_needs_no_decision_unless_it_is_read(db):
+    db.fill("hosts", "id int PRIMARY KEY", "n", 120)
+    db.fill("calls", "id int PRIMARY KEY, up int, via int, FOREIGN KEY (up) REFERENCES hosts(id) ON DELETE SET NULL,"
+            " FOREIGN KEY (via) REFERENCES hosts(id) ON DELETE SET NULL", "n, n, 121 - n", 30)
+    idle = "NOT EXISTS (SELECT 1 FROM calls c WHERE c.up = hosts.id AND c.id > 10{})"
+    assert "unchecked-rows" in db.purge("hosts", idle.format(" AND c.via > 0"), CHILDREN, code=REFUSED)
+    interrupt(db, "hosts", idle.format(""), CHILDREN)
+    db.sql("UPDATE calls SET up = 115 WHERE id = 30;")
+    db.drover("run", "1", "--yes")
+    assert ids(db, "hosts") == {115, *range(11, 31)}
+
+
 @case(*ALL)
 def a_table_without_a_key_is_fixed_by_whole_rows(db):
     db.fill("loose", "id int, at int, note varchar(9)", "n % 40, n % 40, NULL", 80)
