@@ -210,7 +210,8 @@ class Trial:
         code = self.run("rollback", "1", "--yes", DROVER_FAULT="worker.saved@3=kill")[0]
         backup.restore()
         verb = "run" if code == KILLED and self.site.server else "rollback"
-        code = self.run(verb, "1", "--yes")[0]
+        same_file = () if self.site.server else ("--url", self.site.url, "--same-database")
+        code = self.run(verb, "1", "--yes", *same_file)[0]
         self.check(0 if (verb, code) == ("run", ROLLED_BACK) else code, self.strangers)
 
 
