@@ -115,8 +115,8 @@ static enum dr_code rehearse(void *arg, struct dr_err *err)
     DR_AUTO(sql_batch) struct dr_sql_batch b = {};
     const enum dr_code rc = sqlite_delete_for_rehearsal(r->store, &r->range, r->batch, err);
     /* With foreign keys off, only a trigger can object to a DELETE. */
-    r->is_vetoed =
-        r->range.mask == nullptr ? rc == DR_CONFLICT : dr_sql_trial_is_veto(r->node->db, rc);
+    r->is_vetoed = r->range.mask == nullptr ? rc == DR_CONFLICT
+                                            : dr_sql_trial_is_veto(r->node->db, r->fires, rc);
     r->is_deleted = rc == DR_OK || (rc == DR_REFUSED && r->range.mask != nullptr);
     DR_TRY(rc);
     DR_TRY(decode_batch(&b, r->store, r->node, &r->range, r->batch, err));

@@ -197,7 +197,7 @@ enum dr_code dr_plan_guard_collection(const struct dr_plan *p, const struct dr_c
         .arg = p,
         .causes = p->request->causes};
     DR_TRY(dr_sql_guard(c->obstacles, c->name, &intent, err));
-    if (c->has_triggers && !p->request->allow_triggers) {
+    if (c->has_triggers && p->request->mask == nullptr && !p->request->allow_triggers) {
         return DR_REFUSE_WITHOUT(DR_CONSENT_TRIGGERS, err,
                                  "%s has triggers, and what they change is not archived; set "
                                  "‹allow_triggers›: true to let them run",

@@ -13,6 +13,7 @@ struct dr_sql_mask_survey {
     bool is_reader; /* a dry run by a login that cannot write, so a missing privilege only warns */
     const char *unmasked; /* out: a checked expression for the rows that have a value to mask */
     struct dr_warnings *warnings;
+    const char *no_rehearsal; /* out: why the change cannot be tried, or NULL */
 };
 /* DR_REFUSED, with the column and the remedy, if a mask does not fit the table; DR_INPUT for an
  * unknown column or two masks on one. Rewrites s->masks, may warn, and except for an update sets

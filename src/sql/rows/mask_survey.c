@@ -396,6 +396,7 @@ static enum dr_code check_privileges(struct surveying *x)
         dr_warn(x->survey->warnings, DR_WARN_NOT_CHECKED,
                 "this login may not update the columns, so no change was tried; the real run "
                 "needs UPDATE");
+        x->survey->no_rehearsal = "this login may not update rows";
         dr_err_clear(x->err);
         return DR_OK;
     }

@@ -217,14 +217,23 @@ enum dr_code dr_sql_trial_judge_change(const char *table, const char *reason, bo
     return DR_OK;
 }
 
-bool dr_sql_trial_is_veto(const struct dr_sqldb *db, enum dr_code rc)
+bool dr_sql_trial_is_veto(const struct dr_sqldb *db, bool fires, enum dr_code rc)
 {
+    if (fires && rc == DR_DENIED && dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES) {
+        return true; /* its triggers run with the login's privileges */
+    }
     return rc != DR_OK && rc != DR_NOMEM && dr_sqldb_refusal(db).kind == DR_REFUSAL_TRIGGER;
 }
 
 enum dr_code dr_sql_trial_refuse_veto(const char *table, struct dr_err *err)
 {
     const struct dr_err cause = *err;
+    if (cause.code == DR_DENIED) {
+        return dr_fail_from(
+            err, DR_REFUSED, &cause,
+            "%s: in a trial, its triggers lacked a privilege (%.400s); grant it to this login",
+            table, cause.msg);
+    }
     return dr_fail_from(
         err, DR_REFUSED, &cause,
         "%s: in a trial, a trigger got in the way of the first rows (%.400s); change "

@@ -26,8 +26,8 @@ void dr_sql_trial_tell_loss(struct dr_sql_trial *trial, const char *table, const
 DR_MUST enum dr_code dr_sql_trial_judge_change(const char *table, const char *reason,
                                                bool allows_triggers, struct dr_warnings *warnings,
                                                struct dr_err *err);
-/* Whether `rc`, the result of the last statement, is a trigger's refusal. */
-bool dr_sql_trial_is_veto(const struct dr_sqldb *db, enum dr_code rc);
+/* Whether `rc`, the result of the last statement, is a trigger's refusal or failure. */
+bool dr_sql_trial_is_veto(const struct dr_sqldb *db, bool fires, enum dr_code rc);
 /* Turns that error, met by the job's own change, into DR_REFUSED. */
 enum dr_code dr_sql_trial_refuse_veto(const char *table, struct dr_err *err);
 /* Between a trial's DELETE and its undo: runs the deferred triggers, as a commit would. Their

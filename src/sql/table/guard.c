@@ -203,7 +203,7 @@ static bool is_in_the_way(const struct dr_sql_obstacle *o, const struct dr_sql_i
 static const char *explain(const struct dr_sql_obstacle *o, const struct dr_sql_intent *intent)
 {
     if (o->kind == DR_OBSTACLE_TRIGGER) {
-        return "the job or its rollback would run them, and what they change "
+        return "the job or its rollback would run them; they may reject rows, and what they change "
                "is not archived; set ‹allow_triggers›: true to let them run";
     }
     if (o->kind == DR_OBSTACLE_HEIR) {

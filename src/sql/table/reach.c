@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Proves from a trigger's code that it changes nothing outside its own row. Pure.
+/* Proves from a trigger's code that it only fills its own row. Pure.
  *
- * Many triggers only check a row, or fill a new one. Nothing is lost by those, so they need no
- * consent. The proof errs on the safe side: any statement that can write, and any function that is
- * not listed here, reaches further. What such code writes is estimated by sql/rows/triggers.c. */
+ * Such an INSERT trigger costs a rollback nothing, so it needs no consent. One that checks rows may
+ * reject an old one, which only SQLite can always avoid. The proof errs on the safe side: any
+ * statement that can write, and any function that is not listed here, reaches further. What such
+ * code writes is estimated by sql/rows/triggers.c. */
 #include <string.h>
 #include <strings.h>
 
@@ -73,17 +74,16 @@ static bool updates_own_row(const struct code *c)
            is_whole_key(c, after(c, t, 5)) && dr_sql_token_is(after(c, t, 6), ";");
 }
 
-/* By an assignment, or by making the server skip the row. */
-static bool may_change_row(const struct code *c)
+/* By an error, or by making the server skip the row. */
+static bool may_reject_row(const struct code *c)
 {
     if (dr_sql_token_is(c->before, "return")) {
         return !dr_sql_token_is(c->at, "new") || !dr_sql_token_is(after(c, c->at, 1), ";");
     }
-    if (dr_sql_token_is(c->at, "set")) { /* MariaDB's SIGNAL has one too */
-        return !dr_sql_token_is(after(c, c->at, 1), "message_text mysql_errno");
+    if (dr_sql_token_is(c->before, "raise")) {
+        return !dr_sql_token_is(c->at, "debug info log notice warning");
     }
-    const bool begins_statement = dr_sql_token_is(c->before, "; begin then else loop");
-    return dr_sql_token_is(c->at, begins_statement ? "new" : "alias ignore into");
+    return dr_sql_token_is(c->at, "assert resignal signal strict");
 }
 
 static bool may_write_elsewhere(const struct code *c)
@@ -99,21 +99,19 @@ static bool may_write_elsewhere(const struct code *c)
     return !dr_sql_token_is(c->at, "update") || !updates_own_row(c);
 }
 
-enum dr_sql_reach sql_table_find_reach(const struct dr_sql_table *t, const char *code)
+bool sql_table_only_fills_row(const struct dr_sql_table *t, const char *code)
 {
     struct code c = {.table = t, .before = {code, 0}};
-    bool changes_row = false;
     if (code == nullptr || code[0] == '\0') {
-        return DR_REACH_ANYWHERE;
+        return false;
     }
     if (dr_sql_is_word(code, row_setters)) {
-        return DR_REACH_OWN_ROW;
+        return true;
     }
     for (; (c.at = after(&c, c.before, 1)).len > 0; c.before = c.at) {
-        if (may_write_elsewhere(&c)) {
-            return DR_REACH_ANYWHERE;
+        if (may_write_elsewhere(&c) || (t->dialect != DR_SQL_SQLITE && may_reject_row(&c))) {
+            return false;
         }
-        changes_row |= may_change_row(&c);
     }
-    return changes_row ? DR_REACH_OWN_ROW : DR_REACH_NOTHING;
+    return true;
 }

@@ -120,16 +120,13 @@ enum dr_sql_event : uint32_t {
     DR_SQL_ON_TRUNCATE = 32,
 };
 
-/* What a trigger may change. */
-enum dr_sql_reach { DR_REACH_ANYWHERE, DR_REACH_OWN_ROW, DR_REACH_NOTHING };
-
 /* A trigger or rule of the table, or a row trigger of one of its partitions. */
 struct dr_sql_trigger {
     const char *name;
-    unsigned events; /* of enum dr_sql_event */
-    enum dr_sql_reach reach;
-    bool is_enabled; /* it fires in an ordinary session */
-    bool is_firm;    /* it cannot or must not be kept from firing during a restore */
+    unsigned events;     /* of enum dr_sql_event */
+    bool only_fills_row; /* so an INSERT may run it without consent */
+    bool is_enabled;     /* it fires in an ordinary session */
+    bool is_firm;        /* it cannot or must not be kept from firing during a restore */
     bool is_rule;
     bool is_replacing; /* a rule with DO INSTEAD */
     bool is_ours;      /* of drover's moves or of TimescaleDB, so it must fire */

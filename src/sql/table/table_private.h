@@ -55,7 +55,7 @@ void sql_table_read_privileges(struct sql_reading *r);
 
 /* ---- reach.c ---- */
 /* `code` is the body of one of the table's triggers, or NULL if that is unknown. */
-enum dr_sql_reach sql_table_find_reach(const struct dr_sql_table *t, const char *code);
+bool sql_table_only_fills_row(const struct dr_sql_table *t, const char *code);
 
 /* ---- hidden.c ---- */
 void sql_table_look_for_hidden_cascade(struct sql_reading *r);

@@ -64,7 +64,8 @@ static void take_trigger(struct sql_reading *r, const struct dr_value *v)
     const struct dr_sql_trigger g = {.name = name,
                                      .is_ours = is_ours(name),
                                      .events = read_events(r, &v[1]),
-                                     .reach = sql_table_find_reach(t, read_code(r, &v[6])),
+                                     .only_fills_row =
+                                         sql_table_only_fills_row(t, read_code(r, &v[6])),
                                      .is_enabled = sql_table_is_true(&v[2]),
                                      .is_firm = sql_table_is_true(&v[3]),
                                      .is_rule = sql_table_is_true(&v[4]),
@@ -82,8 +83,7 @@ static void take_trigger(struct sql_reading *r, const struct dr_value *v)
 static bool may_update_elsewhere(const struct dr_sql_table *t)
 {
     for (const struct dr_sql_trigger *g = t->trigger; g < t->trigger + t->trigger_count; g++) {
-        if (g->reach == DR_REACH_ANYWHERE &&
-            (dr_sql_trigger_guarded_events(g) & DR_SQL_ON_UPDATE) != 0) {
+        if (!g->only_fills_row && (dr_sql_trigger_guarded_events(g) & DR_SQL_ON_UPDATE) != 0) {
             return true;
         }
     }
@@ -99,9 +99,7 @@ void sql_table_read_triggers(struct sql_reading *r)
     }
     /* A rollback repairs a changed row with an UPDATE, which runs those triggers too. */
     for (uint32_t i = 0; i < t->trigger_count; i++) {
-        if (t->trigger[i].reach != DR_REACH_NOTHING) {
-            t->trigger[i].reach = DR_REACH_ANYWHERE;
-        }
+        t->trigger[i].only_fills_row = false;
     }
 }
 
@@ -109,12 +107,8 @@ void sql_table_read_triggers(struct sql_reading *r)
  * What an UPDATE trigger sets, it may also set in the rollback, so the old value could be lost. */
 unsigned dr_sql_trigger_guarded_events(const struct dr_sql_trigger *g)
 {
-    static const unsigned unguarded[] = {
-        [DR_REACH_ANYWHERE] = 0,
-        [DR_REACH_OWN_ROW] = DR_SQL_ON_INSERT,
-        [DR_REACH_NOTHING] = DR_SQL_ON_INSERT | DR_SQL_ON_UPDATE,
-    };
-    return g->is_enabled && !g->is_ours ? g->events & ~unguarded[g->reach] : 0;
+    const unsigned unguarded = g->only_fills_row ? DR_SQL_ON_INSERT : 0;
+    return g->is_enabled && !g->is_ours ? g->events & ~unguarded : 0;
 }
 
 bool dr_sql_table_needs_consent(const struct dr_sql_table *t, unsigned events)

@@ -84,7 +84,7 @@ def add_insert_trigger(database, statement):
 
 
 def purge_beside_triggers(history):
-    """For a while the queue has a trigger that writes elsewhere, and then one that only checks its row."""
+    """For a while the queue has a trigger that writes elsewhere, and then one that only looks at its row."""
     database, job = history.database, PURGES[4]
     if database.site.kind == "mariadb" or not is_quiet(history):
         return
@@ -94,11 +94,11 @@ def purge_beside_triggers(history):
     database.execute(*removal)
     judge_refusal(history, answer, "a purge with a trigger", "greets")
     removal = add_insert_trigger(database, "SELECT RAISE(ABORT, 'no id') WHERE NEW.id < 0"
-                                 if database.site.kind == "sqlite" else "ASSERT NEW.id >= 0")
+                                 if database.site.kind == "sqlite" else "RAISE DEBUG USING MESSAGE = NEW.id")
     answer = history.terminal.run(*words, "--dry-run")
     database.execute(*removal)
     if "greets" in answer.errors:
-        history.violate(5, "a trigger that only checks its row needs consent", answer)
+        history.violate(5, "a trigger that only looks at its row needs consent", answer)
 
 
 def with_doubts(moves, seed):

@@ -129,10 +129,6 @@ def a_trigger_that_keeps_to_its_own_row_needs_no_consent(db):
     db.fill("note", "id int PRIMARY KEY, body varchar(40), edited timestamp NULL, cart int,"
             " FOREIGN KEY (cart) REFERENCES cart (id) ON DELETE SET NULL", "n, 'text', NULL, n", 8)
     row_trigger(db, "fills", "INSERT", assigning(db, "body = upper(NEW.body)"))
-    row_trigger(db, "checks", "UPDATE", {
-        "sqlite": "SELECT RAISE(ABORT, 'no update') WHERE NEW.id < 0",
-        "postgres": "IF NEW.id < 0 OR EXISTS (SELECT FROM cart WHERE id < 0) THEN RAISE 'no update'; END IF",
-    }.get(db.kind, "IF NEW.id < 0 THEN SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'no'; END IF"))
     db.accepts(COMMANDS, "note")
     assert "untested" not in db.ask(PLAIN, "note", "--dry-run")
 
@@ -153,6 +149,26 @@ def a_trigger_that_keeps_to_its_own_row_needs_no_consent(db):
 
 
 @case("sqlite", "postgres", "mariadb", long=ALL)
+def a_trigger_that_could_reject_an_old_row_needs_consent_unless_the_rollback_can_avoid_it(db):
+    db.fill("note", "id int PRIMARY KEY, body varchar(40)", "n, CASE WHEN n = 25 THEN 'bad' ELSE 'text' END", 30)
+    whole = db.rows("note")
+    rejections = {
+        "sqlite": ["SELECT RAISE(ABORT, 'no') WHERE NEW.body = 'bad'"],
+        "postgres": [f"IF NEW.body = 'bad' THEN {how}; END IF" for how in ("RAISE 'no'", "ASSERT false", "RETURN NULL")],
+    }.get(db.kind, ["IF NEW.body = 'bad' THEN SIGNAL SQLSTATE '45000'; END IF"])
+    for body in rejections:
+        for event, command in ("INSERT", ("purge",)), ("UPDATE", ("update", "--set", "body = 'good'")):
+            row_trigger(db, "checks", event, body)
+            words = "sql", *command, "--url", db.url, "--table", "note", "--where", "id < 28", "--yes"
+            if (db.kind, event) == ("sqlite", "INSERT"):
+                db.drover(*words)
+                db.drover("rollback", "last", "--yes")
+            else:
+                assert "--allow-triggers" in db.drover(*words, code=REFUSED), body
+            assert db.rows("note") == whole
+
+
+@case("sqlite", "postgres", "mariadb", long=ALL)
 def a_trigger_that_may_reach_further_needs_consent(db):
     db.fill("note", "id int PRIMARY KEY, body varchar(40), former varchar(40)", "n, 'text', NULL", 8)
     db.sql("CREATE TABLE log (id int);")
@@ -163,7 +179,7 @@ def a_trigger_that_may_reach_further_needs_consent(db):
     if db.kind == "postgres":
         elsewhere += ["TRUNCATE log", "EXECUTE 'SELECT 1'", "NOTIFY changed", "NEW.former := public.now()",
                       "WITH gone AS (DELETE FROM log RETURNING id) SELECT max(id) INTO NEW.former FROM gone"]
-        own_row += ["SELECT OLD.body INTO NEW.former", "IF NEW.id = 7 THEN RETURN NULL; END IF", "RETURN OLD"]
+        own_row += ["SELECT OLD.body INTO NEW.former", "RETURN OLD"]
     elif db.kind == "sqlite":
         own_row.append("SELECT RAISE(IGNORE) WHERE NEW.id = 7")
     for body in elsewhere:
@@ -178,7 +194,7 @@ def a_trigger_that_may_reach_further_needs_consent(db):
     row_trigger(db, "fills", "INSERT", assigning(db, "former = 'new'"))
     db.refuses(COMMANDS, "note", ("fills", "--allow-triggers"))
 
-    row_trigger(db, "changes", "UPDATE", {"postgres": "NULL", "sqlite": "SELECT 1"}.get(db.kind, "BEGIN END"))
+    row_trigger(db, "changes", "DELETE", "DELETE FROM log")  # no update runs it
     db.drover(*update, fault="erase.before=kill", code=KILLED)
     row_trigger(db, "changes", "UPDATE", "INSERT INTO log VALUES (1)")
     db.drover("run", "last", "--yes", code=BLOCKED)
@@ -310,6 +326,34 @@ def a_cascade_into_a_table_that_the_login_cannot_see_is_refused(db):
     db.admin("GRANT DELETE ON line TO narrow;" + "REVOKE PROCESS ON *.* FROM narrow;" * (db.kind == "mariadb"))
     db.refuses((FILTER, PLAIN), "cart", ("PROCESS" if db.kind == "mariadb" else "secret",), url=url)
     assert len(db.rows("line")) == 3
+
+
+@case("mariadb")
+def an_update_needs_no_privilege_on_children(db):
+    db.parents("CASCADE")
+    db.sql("ALTER TABLE cart ADD closed int;")
+    db.fill("visit", "id int PRIMARY KEY, cart int, FOREIGN KEY (cart) REFERENCES cart (id) ON DELETE SET NULL",
+            "n, n % 2 + 1", 6)
+    db.fill("badge", "cart int, FOREIGN KEY (cart) REFERENCES cart (id)", "n", 2)  # two children are not enough
+    url = db.login("narrow", "SELECT, UPDATE, TRIGGER ON cart", "SELECT ON visit", "PROCESS ON *.*")
+    join = "UPDATE cart c JOIN (SELECT cart, max(id) AS id FROM visit GROUP BY cart) v ON v.cart = c.id"
+    said = db.drover("sql", "run", "--url", url, f"{join} SET c.closed = 1 WHERE id = 6", "--yes", code=REFUSED)
+    assert "ambiguous" in said
+    db.drover("sql", "run", "--url", url, f"{join} SET c.closed = 1 WHERE v.id = 6 AND 'a?' <> 'it''s'", "--yes")
+    assert db.rows("cart", "closed = 1", "id") == ["1"]
+
+
+@case("postgres")
+def a_trigger_that_lacks_a_privilege_is_found_before_the_run(db):
+    db.fill("note", "id int PRIMARY KEY, body text", "n, 'text'", 8)
+    db.sql("CREATE TABLE log (id int);")
+    db.trigger("audit", "AFTER UPDATE OR DELETE", "note", "INSERT INTO log VALUES (1)")
+    url = db.login("narrow", "SELECT, INSERT, UPDATE, DELETE ON note")
+    reader = db.login("reader", "SELECT ON note")
+    for command in ("purge",), ("purge", "--with-children"), ("update", "--set", "body = 'new'"):
+        words = "sql", *command, "--table", "note", "--where", "id < 4", "--allow-triggers"
+        assert "table log" in db.drover(*words, "--url", url, "--yes", code=REFUSED)
+        db.drover(*words, "--url", reader, "--dry-run")
 
 
 @case("mariadb")

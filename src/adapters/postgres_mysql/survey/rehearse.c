@@ -33,7 +33,7 @@ static enum dr_code run_rehearsal(void *arg, struct dr_err *err)
     /* A trigger may also keep a row without an error, as one that only marks it as deleted. */
     const bool is_kept = r->fires && r->range.mask == nullptr && rc == DR_CONFLICT &&
                          dr_sqldb_refusal(s->db).kind != DR_REFUSAL_PARENT;
-    r->is_vetoed = is_kept || dr_sql_trial_is_veto(s->db, rc);
+    r->is_vetoed = is_kept || dr_sql_trial_is_veto(s->db, r->fires, rc);
     if (rc == DR_OK && r->fires) {
         rc = dr_sql_trial_end_purge(s->db, err);
     }

@@ -241,7 +241,7 @@ static enum dr_code erase_and_put_back(void *arg, struct dr_err *err)
     family_frame_begin(r);
     erase_first(h);
     h->is_vetoed = (db->has_missed_rows && family_fires_triggers(r->model)) ||
-                   dr_sql_trial_is_veto(db->server, db->x.rc);
+                   dr_sql_trial_is_veto(db->server, h->fires, db->x.rc);
     family_originals_complete(r);
     if (h->fires && family_is_connected(db)) {
         db->x.rc = dr_sql_trial_end_purge(db->server, &db->err);

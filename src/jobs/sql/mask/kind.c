@@ -69,6 +69,7 @@ static enum dr_code survey_masks(const struct dr_request *r, struct dr_store *st
     const enum dr_code rc = dr_sql_mask_survey(db, &m->survey, r->arena, err);
     dr_sqldb_close(db);
     DR_TRY(rc);
+    ((struct dr_request *)r)->no_rehearsal = m->survey.no_rehearsal;
     return dr_json_set(r->json, "unmasked", json_string(m->survey.unmasked), err);
 }
 

@@ -564,15 +564,27 @@ static enum dr_code check_job(struct making *m, bool leaves_children, const json
     return check_partners(m, err);
 }
 
+/* The server checks the statement as written. Errors stay in run->x. MariaDB's EXPLAIN of a join
+ * may want privileges on the table's children, which the statement itself does not need. */
+static void check_statement(struct run *run, const char *sql)
+{
+    struct dr_sql_script *x = &run->x;
+    (void)ASK(run, "EXPLAIN %s", sql);
+    if (x->dialect == DR_SQL_MARIADB && !x->info->is_mysql && dr_sql_ignore_error(x, DR_DENIED)) {
+        add_statement(run, sql);
+        const char *statement = dr_sql_keep(x, &x->text);
+        dr_sql_exec(x, "PREPARE drover_check FROM %s", dr_sql_literal(x, statement));
+    }
+    if (run->request->is_dry_run) {
+        (void)dr_sql_ignore_error(x, DR_DENIED);
+    }
+}
+
 static enum dr_code make_job(struct making *m, json_t *job, struct dr_err *err)
 {
     struct run *run = m->run;
     DR_AUTO(json) json_t *variables = json_incref(json_object_get(job, "variables"));
-    /* The server checks the statement as written. read_table returns its error. */
-    (void)ASK(run, "EXPLAIN %s", m->statement.explained);
-    if (run->request->is_dry_run) {
-        (void)dr_sql_ignore_error(&run->x, DR_DENIED);
-    }
+    check_statement(run, m->statement.explained); /* read_table returns its error */
     for (size_t i = 0; i < m->statement.part_count; i++) {
         DR_TRY(read_table(run, &m->statement.part[i], &m->table[i], err));
         m->statement.part[i].described = m->table[i];

@@ -252,6 +252,9 @@ static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
     u->survey = (struct dr_sql_mask_survey){r->database, u->purge.table, .warnings = r->warnings};
     DR_TRY(dr_sql_purge_check_reader(r, &u->survey.is_reader, err));
     DR_TRY(visit(r, nullptr, err));
+    if (u->survey.no_rehearsal != nullptr) {
+        ((struct dr_request *)r)->no_rehearsal = u->survey.no_rehearsal;
+    }
     ((struct dr_request *)r)->mask = dr_masks_text(&u->survey.masks, r->arena);
     return dr_sql_purge_survey(r, store, out, err);
 }
