@@ -71,9 +71,9 @@ def purge_under_row_security(history):
     judge_refusal(history, answer, "a subquery under row security", "--allow-row-security")
 
 
-def add_insert_trigger(database, statement):
+def add_trigger(database, statement, event="INSERT"):
     """Returns the statements that remove it."""
-    head = "CREATE TRIGGER greets AFTER INSERT ON queue FOR EACH ROW"
+    head = f"CREATE TRIGGER greets AFTER {event} ON queue FOR EACH ROW"
     if database.site.kind != "postgres":
         database.execute(f"{head} BEGIN {statement}; END")
         return ["DROP TRIGGER greets"]
@@ -84,21 +84,36 @@ def add_insert_trigger(database, statement):
 
 
 def purge_beside_triggers(history):
-    """For a while the queue has a trigger that writes elsewhere, and then one that only looks at its row."""
+    """For a while the queue has a trigger that writes elsewhere, and then one that checks its row."""
     database, job = history.database, PURGES[4]
     if database.site.kind == "mariadb" or not is_quiet(history):
         return
     words = [word for word in job.words() if word != "--allow-triggers"]
-    removal = add_insert_trigger(database, "DELETE FROM orders WHERE id = NEW.id")
+    removal = add_trigger(database, "DELETE FROM orders WHERE id = NEW.id")
     answer = history.terminal.run(*words)
     database.execute(*removal)
     judge_refusal(history, answer, "a purge with a trigger", "greets")
-    removal = add_insert_trigger(database, "SELECT RAISE(ABORT, 'no id') WHERE NEW.id < 0"
-                                 if database.site.kind == "sqlite" else "RAISE DEBUG USING MESSAGE = NEW.id")
+    is_muted = database.site.kind == "sqlite"  # in a rollback
+    check = "SELECT RAISE(ABORT, 'no id') WHERE NEW.id < 0" if is_muted else "ASSERT NEW.id >= 0"
+    removal = add_trigger(database, check)
     answer = history.terminal.run(*words, "--dry-run")
     database.execute(*removal)
-    if "greets" in answer.errors:
-        history.violate(5, "a trigger that only looks at its row needs consent", answer)
+    if ("greets" in answer.errors) == is_muted:
+        history.violate(5, "a trigger that checks its row needs consent only if a rollback runs it", answer)
+
+
+def recount_beside_a_delete_trigger(history):
+    """Neither the missing WHERE nor the trigger puts anything at stake."""
+    database = history.database
+    if database.site.kind == "mariadb" or not is_quiet(history):
+        return
+    removal = add_trigger(database, "DELETE FROM orders WHERE id = OLD.id", "DELETE")
+    answer = history.terminal.run(
+        "sql", "run", "--url", "app", "--dry-run",
+        "UPDATE queue SET state = (SELECT count(*) FROM orders WHERE orders.person_id = queue.id)")
+    database.execute(*removal)
+    if "--allow-all" in answer.errors or "--allow-triggers" in answer.errors:
+        history.violate(5, "a recount needs consent", answer)
 
 
 def with_doubts(moves, seed):
@@ -107,7 +122,8 @@ def with_doubts(moves, seed):
         return moves
     moves = list(moves)
     folders = ((purge_folders, {"job": job, "way": dice.choice(WAYS)}) for job in dice.sample(FOLDER_PURGES, 2))
-    refused = ((step, {}) for step in (purge_beside_a_hidden_child, purge_under_row_security, purge_beside_triggers))
-    for move in *folders, *refused:
+    guarded = ((step, {}) for step in (purge_beside_a_hidden_child, purge_under_row_security, purge_beside_triggers,
+                                       recount_beside_a_delete_trigger))
+    for move in *folders, *guarded:
         moves.insert(dice.randrange(2, len(moves)), move)  # some steps must come first
     return moves

@@ -181,6 +181,7 @@ def doubt_stops_the_job(site):
                                     for job in sim_doubts.FOLDER_PURGES)
     moves = [undecided, harmless, (sim_doubts.purge_beside_a_hidden_child, {}),
              (sim_doubts.purge_under_row_security, {}), decided, (sim_doubts.purge_beside_triggers, {}),
+             (sim_doubts.recount_beside_a_delete_trigger, {}),
              (sim_steps.purge, {"job": PURGES[4], "way": None})]
     game = Game(site, moves, lambda name: False)
     same(game.violation, None, game.script)
