@@ -205,7 +205,8 @@ def restore(drover, store, case, expected):
     row, = drover.json("archive", "show", expected["op"], "--limit", 1)["rows"]
     chosen = ("--table", row["table"], *(("--key", row["key"]) if row["key"] else ()))
     assert drover.json("restore", expected["op"], *chosen, "--yes")["items"]["done"] > 0
-    same("restored", drover.json("restore", expected["op"], "--yes")["items"]["conflicts"], case.conflicts)
+    restored = drover.run("restore", expected["op"], "--yes", "--json", code=BLOCKED if case.conflicts else 0)
+    same("restored", json.loads(restored)["items"]["conflicts"], case.conflicts)
     same("data after the restore", look(drover, store, case), expected["before"])
 
 

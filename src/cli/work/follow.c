@@ -704,7 +704,7 @@ enum dr_code dr_cli_conclude(struct dr_cli *c, int64_t op_id, bool is_undo_asked
         c->is_following) {
         dr_cli_print_error("operation %lld is paused: %s", (long long)op_id, op.request_reason);
     }
-    if (*exit_out == DR_EXIT_BLOCKED && c->is_quiet && op.status != DR_O_ROLLED_BACK) {
+    if (*exit_out == DR_EXIT_BLOCKED && c->is_quiet && !dr_op_status_is_final(op.status)) {
         dr_cli_print_error("operation %lld is %s; see drover explain %lld", (long long)op_id,
                            dr_op_status_name(op.status), (long long)op_id);
     }

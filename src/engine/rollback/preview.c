@@ -237,7 +237,6 @@ static json_t *result_of(const struct preview *p)
 {
     const struct dr_checkpoint *m = &p->sum;
     const uint64_t missing = p->undo.written < m->undone ? p->undo.written : m->undone;
-    const uint64_t conflicts = p->undo.choice == nullptr ? m->conflicts : 0; /* not of a restore */
     if (p->undo.creates_tables) {
         forget_missing_tables(p->undo.restore.differences,
                               p->undo.choice != nullptr && p->undo.choice->aim.is_copy);
@@ -245,7 +244,7 @@ static json_t *result_of(const struct preview *p)
     return json_pack(
         "{s:I, s:b, s:b, s:I, s:{s:I, s:I, s:I, s:I, s:I, s:I, s:I}, s:O, s:O, s:O, s:O*}",
         "operation", (json_int_t)p->rollback->op.id, "dry_run", true, "complete",
-        conflicts + m->misfits + m->damaged == 0, "steps", (json_int_t)p->steps, "items", "done",
+        m->conflicts + m->misfits + m->damaged == 0, "steps", (json_int_t)p->steps, "items", "done",
         (json_int_t)m->done, "undone", (json_int_t)m->undone, "missing", (json_int_t)missing,
         "conflicts", (json_int_t)m->conflicts, "misfits", (json_int_t)m->misfits, "damaged",
         (json_int_t)m->damaged, "left_out", (json_int_t)p->undo.left_out, "differences",

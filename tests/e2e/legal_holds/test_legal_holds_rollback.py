@@ -57,8 +57,8 @@ def an_update_comes_back_around_the_held_rows(s):
     assert s.ids("orders", "status = 'closed'") == [4, 14, 24, 34, 44, 54, 60]
     assert (s.items()["undone"], s.items()["conflicts"]) == (52, 7)
     assert listed(s) == {("held", "four"): 6, ("held", "last"): 1}
-    assert s.json("restore", "1", "id=4", "--yes")["items"]["conflicts"] == 1
-    assert "four" in s.drover("restore", "1", "id=4", "--dry-run")
+    assert s.json("restore", "1", "id=4", "--yes", code=BLOCKED)["items"]["conflicts"] == 1
+    assert "four" in s.drover("restore", "1", "id=4", "--dry-run", code=BLOCKED)
     assert "four" in s.drover("restore", "1", "id=4", "--yes", "--quiet")
     assert s.ids("orders", "status = 'closed' AND id = 4") == [4]
     assert release_and_repeat(s, "four", code=BLOCKED) == 1

@@ -32,7 +32,8 @@ def restore(db, *options, code=0):
     db.listed = answer(db, "report", str(db.op["id"])).get("conflict_list", {"first": []})["first"]
     assert counts(foreseen["items"], "undone") == counts(db.op["items"]), (foreseen, db.op["items"])
     assert sorted(x["cause"] for x in foreseen["not_restored"]) == sorted(x["cause"] for x in db.listed)
-    assert (db.op["status"], db.op["cause"]) == (("blocked", "incomplete") if code else ("done", None))
+    assert db.op["status"] == ("blocked" if any(counts(db.op["items"])[2:]) else "done")
+    assert db.op["cause"] == ("incomplete" if code else None)
     return counts(db.op["items"])
 
 
@@ -60,7 +61,7 @@ def keys_and_filters_bring_back_only_their_rows(db):
     assert restore(db, "--key", "7", "--key", "420") == (2, 0, 0, 0)
     assert db.rows("picked", "id <= 500", "id") == ["420", "7"]
     db.sql("INSERT INTO picked VALUES (9, 'newer', 0);")
-    assert restore(db, "--filter", '{"price": {"le": 2.5}}') == (9, 1, 0, 0)
+    assert restore(db, "--filter", '{"price": {"le": 2.5}}', code=BLOCKED) == (9, 1, 0, 0)
     assert [(x["key"], x["cause"]) for x in db.listed] == [({"id": 9}, "key_taken")]
     assert (db.rows("picked", "id = 9", "note"), len(db.rows("picked"))) == (["newer"], 111)
     db.sql("DELETE FROM picked WHERE id = 9;")
@@ -192,7 +193,7 @@ def a_killed_restore_goes_on_and_keeps_its_archive(db):
         db.sql("INSERT INTO keyed VALUES (90, 0), (70, 0), (30, 0);")
         db.drover("restore", "1", "--yes", "--filter", '{"id": {"gt": 20}}', fault=f"{point}=kill", code=KILLED)
         assert "2" in db.drover("archive", "expire", "1", "--yes", code=REFUSED)
-        assert counts(answer(db, "run", "2")["items"]) == (77, 3, 0, 0), point
+        assert counts(answer(db, "run", "2", code=BLOCKED)["items"]) == (77, 3, 0, 0), point
         assert len(answer(db, "report", "2")["conflict_list"]["first"]) == 3
         assert len(db.rows("keyed", "id = v")) == 177
         db.sql("DELETE FROM keyed WHERE v = 0;")
@@ -387,7 +388,8 @@ def a_row_never_hangs_under_a_missing_or_newer_parent(db):
     assert restore(db, "--key", "2")[1:] == (0, 0, 0) and shop.dump() == shop.without(shop.gone - {1, 2})
     db.sql("INSERT INTO users (id, name) VALUES (4, 'new');")
     before = shop.dump()
-    assert restore(db, "--table", "orders", "--key", str(order))[0] == restore(db, "--key", "4")[0] == 0
+    assert restore(db, "--table", "orders", "--key", str(order), code=BLOCKED)[0] == 0
+    assert restore(db, "--key", "4", code=BLOCKED)[0] == 0
     assert {x["cause"] for x in db.listed} == {"key_taken", "parent_conflict"} and shop.dump() == before
 
 
