@@ -114,7 +114,7 @@ static bool is_reset(const struct selection_text *t, long i, bool is_query, bool
         if (!dr_syntax_is_named(&t->syntax, i, json_string_value(json_array_get(pair, 1)))) {
             continue;
         }
-        const json_t *link = selection_only_link(t->selection->links, table, t->syntax.text);
+        const json_t *link = selection_only_link(t->selection->links, table, &t->syntax);
         const bool is_tied = is_proof && link != nullptr && !dr_json_get_flag(link, "deletes");
         if (strcasecmp(table, t->table->name) == 0 ||
             (is_query && !is_tied && mentions(t, table))) {

@@ -109,7 +109,8 @@ struct dr_sql_selection {
     const json_t *other_tables;
     const json_t *reset_columns; /* [TABLE, COLUMN] for each ON DELETE SET NULL or SET DEFAULT */
     /* The links along which rows are deleted or reset, or NULL: [{"child", "parent", "from":
-     * [COLUMN], "to": [COLUMN], "deletes", "is_unique": a child has one parent by it, "quoted": the
+     * [COLUMN], "to": [COLUMN], "deletes", "is_unique": a child has one parent by it, "derives": a
+     * reset may change other columns too, "quoted": the
      * child as SQL, "serial": its key as SQL if that is one integer}]. */
     const json_t *links;
     const char *mask;          /* names the columns that change, if no row is deleted; or NULL */

@@ -224,22 +224,55 @@ static const char *text_at(const json_t *link, const char *key, size_t i)
     return json_string_value(json_array_get(json_object_get(link, key), i));
 }
 
-/* To reset a column changes nothing for a text that does not read it. */
-static bool may_matter(const json_t *link, const char *text)
+static bool is_label(const struct dr_syntax *s, long name)
 {
-    bool is_read = false;
-    DR_JSON_EACH (column, json_object_get(link, "from")) {
-        is_read |= dr_sql_has_name(text, json_string_value(column));
+    DR_NODE_ALL (n, s->root) {
+        if (n->kind == DR_NODE_TABLE &&
+            dr_syntax_is_named(s, dr_node_label(n), dr_syntax_name(s, name))) {
+            return true;
+        }
     }
-    return is_read || dr_json_get_flag(link, "deletes");
+    return false;
 }
 
-const json_t *selection_only_link(const json_t *links, const char *child, const char *text)
+/* The stars of count(*) and of EXISTS (SELECT * ...) read nothing. */
+static bool is_whole_row(const struct dr_syntax *s, const struct dr_node *column)
+{
+    const long at = column->from;
+    if (!dr_syntax_is_named(s, column->name, "*")) {
+        return is_label(s, column->name);
+    }
+    return at != column->name ||
+           !(dr_syntax_is(s, at - 2, "count") || dr_syntax_is(s, at - 3, "exists"));
+}
+
+static bool reads_unnamed_columns(const struct dr_syntax *s)
+{
+    DR_NODE_ALL (n, s->root) {
+        if (n->kind == DR_NODE_UNKNOWN || n->is_natural ||
+            (n->kind == DR_NODE_COLUMN && is_whole_row(s, n))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* To reset a column changes nothing for a text that does not read it. */
+static bool may_matter(const json_t *link, const struct dr_syntax *s)
+{
+    bool matters = dr_json_get_flag(link, "deletes") || dr_json_get_flag(link, "derives");
+    DR_JSON_EACH (column, json_object_get(link, "from")) {
+        matters |= dr_sql_has_name(s->text, json_string_value(column));
+    }
+    return matters || reads_unnamed_columns(s);
+}
+
+const json_t *selection_only_link(const json_t *links, const char *child, const struct dr_syntax *s)
 {
     const json_t *last[2] = {nullptr, nullptr};
     size_t count[2] = {0, 0};
     DR_JSON_EACH (link, links) {
-        if (strcasecmp(child, dr_json_get_string(link, "child")) == 0 && may_matter(link, text)) {
+        if (strcasecmp(child, dr_json_get_string(link, "child")) == 0 && may_matter(link, s)) {
             last[dr_json_get_flag(link, "deletes")] = link;
             count[dr_json_get_flag(link, "deletes")]++;
         }
@@ -271,7 +304,7 @@ static const char *own_table(const struct selection_proof *p, const struct scope
         }
         return is_own ? p->table->name : nullptr;
     }
-    const json_t *link = selection_only_link(p->links, name_at(p, source->name), p->syntax->text);
+    const json_t *link = selection_only_link(p->links, name_at(p, source->name), p->syntax);
     for (size_t i = 0; i < dr_json_get_length(link, "from"); i++) {
         const struct tie t = {source, text_at(link, "from", i), dr_json_get_text(link, "parent"),
                               text_at(link, "to", i)};

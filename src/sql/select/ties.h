@@ -39,6 +39,7 @@ struct selection_proof {
 };
 /* Sets the results in `p`, and adds to is_grouped and to the roles' `uses` and `narrowing`. */
 void selection_prove(struct selection_proof *p, const struct dr_node *term);
-/* The one link by which rows of a table are deleted, or else reset in a column that `text` names;
- * NULL if there are several. */
-const json_t *selection_only_link(const json_t *links, const char *child, const char *text);
+/* The one link by which rows of a table are deleted, or else reset in a column that the text may
+ * read; NULL if there are several. */
+const json_t *selection_only_link(const json_t *links, const char *child,
+                                  const struct dr_syntax *s);

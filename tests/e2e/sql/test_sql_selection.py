@@ -141,8 +141,14 @@ def a_second_reset_column_of_a_child_needs_no_decision_unless_it_is_read(db):
     db.fill("hosts", "id int PRIMARY KEY", "n", 120)
     db.fill("calls", "id int PRIMARY KEY, up int, via int, FOREIGN KEY (up) REFERENCES hosts(id) ON DELETE SET NULL,"
             " FOREIGN KEY (via) REFERENCES hosts(id) ON DELETE SET NULL", "n, n, 121 - n", 30)
-    idle = "NOT EXISTS (SELECT 1 FROM calls c WHERE c.up = hosts.id AND c.id > 10{})"
+    idle = "NOT EXISTS (SELECT * FROM calls c WHERE c.up = hosts.id AND c.id > 10{})"
     assert "unchecked-rows" in db.purge("hosts", idle.format(" AND c.via > 0"), CHILDREN, code=REFUSED)
+    if db.kind == "postgres":
+        for reading in " AND c IS NOT NULL", " AND c.* IS NOT NULL", " AND to_jsonb(c) IS NOT NULL":
+            assert "unchecked-rows" in db.purge("hosts", idle.format(reading), CHILDREN, code=REFUSED)
+        db.sql("ALTER TABLE calls ADD direct boolean GENERATED ALWAYS AS (via IS NULL) STORED;")
+        assert "unchecked-rows" in db.purge("hosts", idle.format(" AND NOT c.direct"), CHILDREN, code=REFUSED)
+        db.sql("ALTER TABLE calls DROP direct;")
     interrupt(db, "hosts", idle.format(""), CHILDREN)
     db.sql("UPDATE calls SET up = 115 WHERE id = 30;")
     db.drover("run", "1", "--yes")

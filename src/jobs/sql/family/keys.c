@@ -97,6 +97,16 @@ void family_slices_choose(struct family_model *m, struct family_table *t)
 }
 
 /* For dr_sql_selection.links. */
+/* Whether an update of one column may change another. */
+static bool derives_columns(const struct dr_sql_table *t)
+{
+    bool derives = dr_sql_table_fires_users(t, DR_SQL_ON_UPDATE);
+    for (uint32_t i = 0; i < t->column_count; i++) {
+        derives |= t->column[i].is_generated || t->column[i].is_stamped;
+    }
+    return derives;
+}
+
 static json_t *link_json(const struct family_link *l)
 {
     const struct family_columns *key = &l->child->key, *up = &l->parent->key;
@@ -104,11 +114,11 @@ static json_t *link_json(const struct family_link *l)
         !l->from.has_period && l->action != FAMILY_SET_DEFAULT &&
         (l->is_declared || (up->count > 0 && family_columns_start_with(&l->to, up)));
     const bool is_serial = key->count == 1 && key->at[0]->described->logical == DR_LOGICAL_INTEGER;
-    return json_pack("{s:s, s:s, s:o, s:o, s:b, s:b, s:s, s:s*}", "child", l->child->name, "parent",
-                     l->parent->name, "from", family_names_json(&l->from), "to",
+    return json_pack("{s:s, s:s, s:o, s:o, s:b, s:b, s:b, s:s, s:s*}", "child", l->child->name,
+                     "parent", l->parent->name, "from", family_names_json(&l->from), "to",
                      family_names_json(&l->to), "deletes", l->action == FAMILY_DELETE, "is_unique",
-                     is_unique, "quoted", l->child->quoted, "serial",
-                     is_serial ? key->at[0]->quoted : nullptr);
+                     is_unique, "derives", derives_columns(l->child->described), "quoted",
+                     l->child->quoted, "serial", is_serial ? key->at[0]->quoted : nullptr);
 }
 
 void family_slices_fix(struct family_model *m, const struct dr_request *request, json_t *job,
