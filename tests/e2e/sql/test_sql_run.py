@@ -276,13 +276,16 @@ def only_a_replacement_of_texts_needs_no_where(site):
 
 @case("sqlite", "postgres", long=ENGINES)
 def a_recount_needs_no_where(site):
-    site.fill("topics", "id int PRIMARY KEY, replies int", "n, 7", rows=9)
+    site.fill("topics", "id int PRIMARY KEY, replies int, last int", "n, 7, 7", rows=9)
     site.fill("answers", "id int PRIMARY KEY, topic int", "n, n % 3 + 1", rows=6)
     for query in ("max(id) FROM answers WHERE topic = topics.id", "count(*) FROM answers",
                   "count(*) FROM answers WHERE topic = id", "count(*) FROM answers WHERE topics.id = topics.id",
                   "count(*) FROM answers WHERE topic = topics.id OR 1 = 1",
                   "count(*) FROM answers WHERE topic = topics.id GROUP BY topic"):
         assert "--allow-all" in run(site, f"UPDATE topics SET replies = (SELECT {query})", code=3), query
+    if site.dialect != "mariadb":
+        both = "UPDATE topics SET (replies, last) = (SELECT count(*), max(id) FROM answers WHERE topic = topics.id)"
+        assert "--allow-all" in run(site, both, code=3)
     run(site, "UPDATE topics SET replies = (SELECT count(*) FROM answers WHERE id > 0 AND topic = topics.id)")
     assert sorted(site.rows("topics", columns="replies")) == ["0"] * 6 + ["2"] * 3
 

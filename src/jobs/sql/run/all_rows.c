@@ -73,8 +73,8 @@ static bool counts_partners(const struct rewriting *r, const struct dr_node *ass
     const struct dr_node *item = dr_node_child(dr_node_child(select, DR_NODE_ITEMS), DR_NODE_ITEM);
     const struct dr_node *where = dr_node_child(select, DR_NODE_WHERE);
     /* A later clause, such as GROUP BY, may leave the query without a row. */
-    if (item == nullptr || where == nullptr || query->first != query->last ||
-        where != select->last) {
+    if (item == nullptr || item->next != nullptr || where == nullptr ||
+        query->first != query->last || where != select->last) {
         return false;
     }
     const struct dr_node *call = dr_node_sole(r->syntax, item->first, DR_NODE_CALL);

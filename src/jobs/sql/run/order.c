@@ -8,28 +8,12 @@
 
 #include "jobs/sql/run/job_private.h"
 
-/* Whether the term is "column = column" and nothing else. */
-static bool compares_two_columns(const struct dr_syntax *s, const struct dr_node *term)
-{
-    const struct dr_node *left = term->first;
-    const struct dr_node *right = term->last;
-    if (term->kind != DR_NODE_TERM || left == nullptr || left->next != right) {
-        return false;
-    }
-    if (left->kind != DR_NODE_COLUMN || right->kind != DR_NODE_COLUMN) {
-        return false;
-    }
-    const bool has_one_sign =
-        left->from == term->from && right->from == left->upto + 1 && right->upto == term->upto;
-    return has_one_sign && dr_syntax_is(s, left->upto, "=");
-}
-
 /* The COLUMN of the child in a term "parent.key = child.column", either way round; or NULL. */
 static const struct dr_node *match_link(const struct making *m, const struct dr_node *term,
                                         size_t child, size_t parent)
 {
     const struct dr_syntax *s = &m->statement.syntax;
-    if (!compares_two_columns(s, term)) {
+    if (!dr_node_equates_columns(s, term)) {
         return nullptr;
     }
     const struct dr_node *child_table = m->statement.part[child].target;
