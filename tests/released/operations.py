@@ -194,9 +194,11 @@ def check_selection(drover, case, op):
     same("passwords in the selection", re.findall(r"://[^/@\"]*:[^*/@\"]+@", json.dumps(selection)), [])
 
 
-def check_no_password(drover):
+def check_no_password(drover, files="queue.db*"):
     """The release stored passwords in clear text. Free pages and the log count too."""
-    for path in (drover.folder / "drover-data").glob("queue.db*"):
+    for path in (drover.folder / "drover-data").glob(files):
+        if path.is_dir():
+            continue
         same(f"passwords in {path.name}", re.findall(rb"://\w*:[\w%]+@127\.0\.0\.1", path.read_bytes()), [])
 
 
@@ -245,6 +247,7 @@ def check(new_drover, store, name, case):
         if "run" in future:
             decide_what_the_plan_warned_of(drover, name, op)
             finish(drover, store, case, op)
+            check_no_password(drover, "cluster/**/*")
             same("data after finishing", look(drover, store, case), expected["after"])
             same_or_more("finished", progress(drover, op), expected["finished"])
             tier_files.verify(drover)
