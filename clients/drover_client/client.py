@@ -105,7 +105,7 @@ class Client:
 
     def rollback(self, operation: Operation | int, *, reason: str = "", options: Mapping[str, object] | None = None,
                  again: bool = False, timeout: float | None = None) -> Operation:
-        """Returns when everything is back, except the `conflicts`. Any other ending raises an OperationError.
+        """Returns when everything is back. Any other ending raises an OperationError.
 
         `options` fit the rows to a changed table, as in {"rename_column": {"old": "new"}}.
 

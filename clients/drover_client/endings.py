@@ -29,6 +29,8 @@ def check_ending(operation: Operation, expected_status: str) -> Operation:
     if operation.status != expected_status:
         kinds = {"planned": EndedEarly, "paused": EndedEarly, "stopped": EndedEarly, "rolled back": RolledBack}
         raise kinds.get(operation.status, OperationError)(operation, reason)
+    if operation.cause == "incomplete":
+        raise Incomplete(operation, f"items did not come back because of conflicts ({operation.conflicts})")
     if operation.status == "done" and items.get("skipped"):
         raise Incomplete(operation, f"it skipped rows that the application had changed ({items['skipped']})")
     if operation.status == "done" and is_unverified_erasure(operation):

@@ -83,4 +83,4 @@ class RolledBack(OperationError):
 
 
 class Incomplete(OperationError):
-    """It is done, but an update skipped rows, or an erasure is not verified."""
+    """It has ended, but an update skipped rows, a rollback or restore met conflicts, or an erasure is not verified."""

@@ -16,8 +16,7 @@
     X(BUSY, 6, "another drover is using the table or the data folder")                             \
     X(DAMAGED, 7, "data folder or archive damaged, or of a newer version")                         \
     X(EARLY, 8, "ended early: stopped on request, or paused at a limit")                           \
-    X(BLOCKED, 9,                                                                                  \
-      "blocked: steps are in quarantine, or rejected or damaged items did not come back")          \
+    X(BLOCKED, 9, "blocked: steps are in quarantine, or some items did not come back")             \
     X(ROLLED_BACK, 10, "the operation was rolled back instead of completed")                       \
     X(NOT_FOUND, 11, "not found")                                                                  \
     X(FULL, 12, "disk full or not writable")                                                       \

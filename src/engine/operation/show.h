@@ -69,5 +69,5 @@ const char *dr_show_undo_counts(const struct dr_op *op, char buf[DR_SHOW_COUNTS_
 bool dr_show_is_count_certain(struct dr_queue *q, const struct dr_op *op);
 /* What follows a count that may lack a batch, or "". */
 const char *dr_show_count_doubt(struct dr_queue *q, const struct dr_op *op);
-/* Advice after a rollback that left misfits or damage. One line, without a newline. */
+/* Advice after a rollback or restore that left items out. One line, without a newline. */
 void dr_show_incomplete(const struct dr_op *op, struct dr_str *out);

@@ -59,7 +59,7 @@ static const struct dr_form form = {
     .help = "Restores the rows, documents or keys that operation OP deleted and that COLUMN=VALUE, "
             "--key, --filter or --table selects, as a new operation. From a purge with children, a "
             "row comes back with all that belonged to it. Newer data is kept, and every item "
-            "is read back. If some do not fit or are damaged, they are listed and the exit code is "
+            "is read back. If some do not come back, they are listed and the exit code is "
             "9. --into and --url choose another table or database. A restore cannot be rolled back "
             "(docs/guides/undo.md).",
     .options = options,

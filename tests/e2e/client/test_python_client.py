@@ -171,6 +171,9 @@ def a_rollback_that_leaves_rows_out_is_blocked(site):
     same(raised(dc.Blocked, site.drover.rollback, operation).operation.undone, 0)
     site.drover.rollback(operation, options={"rename_column": {"n": "m"}}, again=True)
     same(site.sql("SELECT count(*), sum(m - id) FROM t"), [(ROWS, 0)])
+    site.sql("UPDATE t SET m = 0 WHERE id = 7")
+    same(raised(dc.Incomplete, site.drover.rollback, operation, options={"rename_column": {"n": "m"}},
+                again=True).operation.conflicts, 1)
 
 
 def other_endings_are_not_a_success(site):

@@ -59,7 +59,7 @@ def an_update_comes_back_around_the_held_rows(s):
     assert listed(s) == {("held", "four"): 6, ("held", "last"): 1}
     assert s.json("restore", "1", "id=4", "--yes", code=BLOCKED)["items"]["conflicts"] == 1
     assert "four" in s.drover("restore", "1", "id=4", "--dry-run", code=BLOCKED)
-    assert "four" in s.drover("restore", "1", "id=4", "--yes", "--quiet")
+    assert "four" in s.drover("restore", "1", "id=4", "--yes", "--quiet", code=BLOCKED)
     assert s.ids("orders", "status = 'closed' AND id = 4") == [4]
     assert release_and_repeat(s, "four", code=BLOCKED) == 1
     assert release_and_repeat(s, "last") == 0

@@ -154,7 +154,8 @@ def a_trigger_that_could_reject_an_old_row_needs_consent_unless_the_rollback_can
     whole = db.rows("note")
     rejections = {
         "sqlite": ["SELECT RAISE(ABORT, 'no') WHERE NEW.body = 'bad'"],
-        "postgres": [f"IF NEW.body = 'bad' THEN {how}; END IF" for how in ("RAISE 'no'", "ASSERT false", "RETURN NULL")],
+        "postgres": [f"IF NEW.body = 'bad' THEN {how}; END IF"
+                     for how in ("RAISE 'no'", "ASSERT false", "RETURN NULL")],
     }.get(db.kind, ["IF NEW.body = 'bad' THEN SIGNAL SQLSTATE '45000'; END IF"])
     for body in rejections:
         for event, command in ("INSERT", ("purge",)), ("UPDATE", ("update", "--set", "body = 'good'")):
