@@ -8,6 +8,7 @@ import sim_steps
 from sim_findings import Violation
 from sim_history import History
 from sim_jobs import ERASURES
+from sql_wire import Lost
 
 STEPS_PER_HISTORY = 24
 SHARE_WITH_LINKED_TABLES = 0.5  # of the histories
@@ -59,8 +60,11 @@ class Game:
             except Exception as error:
                 self.violation = Violation(5, f"the simulation meets {type(error).__name__}", error)
                 self.violation.__cause__ = error
-            self.script, self.rows = history.terminal.as_script(), history.read_rows()
-            self.met = history.met
+            self.script, self.met = history.terminal.as_script(), history.met
+            try:
+                self.rows = history.read_rows()
+            except Lost as error:  # the runner shows only the last exception
+                raise Lost(f"{error}, after {self.violation}") from error
 
     def violate(self, invariant, name, detail):
         if not self.goes_on(name):
