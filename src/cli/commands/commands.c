@@ -422,8 +422,7 @@ static const struct dr_command other_commands[] = {
     {"rollback", "OP", 1, 1, "put everything back",
      "Stops the operation, puts every item back from the archive, and checks it. An item whose "
      "key is taken is a conflict, and is left alone. Conflicts, items that today's store rejects "
-     "or would "
-     "change, and damaged items are listed, and the exit code is 9. Run it again at "
+     "or would change, and damaged items are listed, and the exit code is 9. Run it again at "
      "any time to put back what is missing then. A COLUMN may be written as TABLE.COLUMN. If "
      "another process owns the data folder, it does the work and this command follows it. After a "
      "partial rollback with --to-step, drover run OP continues from that step.",

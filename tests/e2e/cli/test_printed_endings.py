@@ -267,7 +267,7 @@ def quiet_tells_of_rows_that_stay_or_do_not_come_back(s):
         return done.stderr
     same(s.run(PURGE, "id <= 10", "-y", "--quiet").stderr, "")
     s.sql("INSERT INTO events VALUES (7, 'new', NULL)")
-    assert "drover report 2" in warns("restore 1 id=7")
+    assert "drover report 2" in warns("restore 1 id=7", code=BLOCKED)
     assert "drover report 1" in warns("rollback 1", code=BLOCKED)
     s.hold("id = 3")
     for _ in range(2):  # the second run finds no other row

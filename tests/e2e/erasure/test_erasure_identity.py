@@ -83,7 +83,7 @@ def a_row_that_found_its_key_taken_is_not_its_successors(site):
         shop = open_shop(site)
         op = shop.purge("users", "id > 1", "--with-children")
         shop.db.sql(DAN)
-        shop.json(way, op, "--yes", code=BLOCKED if way == "rollback" else 0)
+        shop.json(way, op, "--yes", code=BLOCKED)
         erase(shop, "email=dan@x")
         assert (roll_back(shop, op, code=BLOCKED), readable_users(shop, op)) == ([0], 2), way
 
@@ -161,7 +161,7 @@ def a_person_whose_row_conflicts_in_a_restore_stays_erased(site):
         erase(shop, "id=2", "id=3")
         shop.db.sql("INSERT INTO users VALUES (3, 'dan@x');")
         shop.json("restore", part_with(shop, "users", 2), "--table", "users", "--key", 2, "--key", 3,
-                  "--yes")
+                  "--yes", code=BLOCKED)
         assert (shop.states("email=cy@x"), shop.states("email=ann@x")) == ([], ["done"])
 
 
