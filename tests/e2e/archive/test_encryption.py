@@ -148,7 +148,7 @@ def a_restore_and_an_irreversible_purge_leave_no_value_and_no_key(db):
     shop.add_children()
     vault.purge(shop.job("--with-children"))
     shop.take_key()
-    vault.hides("restore", 1, "--table", shop.table, "--filter", '{"n": {"lt": 9}}', "--yes")
+    vault.hides("restore", 1, "--table", shop.table, "--filter", '{"n": {"lt": 9}}', "--yes", code=BLOCKED)
     assert len(shop.rows()) == 38 and MARK in vault.run("archive", "conflicts", 2).stdout
     db.sql(f"DROP TABLE {shop.table}_c;")
     vault.purge(shop.job("--irreversible", where="n > 50"), code=KILLED, fault="worker.saved@2=kill")

@@ -233,8 +233,8 @@ def find_says_back_for_the_rows_that_the_database_has_again(db):
     assert states(db, "logs")[logs[2]] == "copied"
     db.sql(f"INSERT INTO logs VALUES ({logs[3]}, 'new'), ({logs[4]}, 'new');"
            f"INSERT INTO users VALUES ({users[1]}, 'new'), ({users[2]}, 'new')")
-    run(db, "restore", 2, "--key", logs[3], "--key", logs[5], "-y")
-    run(db, "restore", 1, "--key", users[1], "--key", users[3], "-y")
+    run(db, "restore", 2, "--key", logs[3], "--key", logs[5], "-y", code=BLOCKED)
+    run(db, "restore", 1, "--key", users[1], "--key", users[3], "-y", code=BLOCKED)
     check(None, "copied", "failed")
     run(db, "rollback", 1, "-y", code=BLOCKED)
     run(db, "rollback", 2, "-y", code=BLOCKED)

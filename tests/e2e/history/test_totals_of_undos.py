@@ -86,7 +86,7 @@ def a_withdrawn_erasure_keeps_its_tables_under_a_daemon(site):
 def the_conflicts_of_a_restore_go_with_its_record(site):
     site.drover(*site.job("update", "posts", "id < 3"), "--set", "editor = 2")
     site.sql("UPDATE posts SET editor = 3;")
-    site.drover("restore", 1, "id=1", "--yes")
+    site.drover("restore", 1, "id=1", "--yes", code=BLOCKED)
     site.prune()
     same(run_drover(site.data, "health").stdout.count("orphaned_archives"), 0)
     site.drover("archive", "expire", 2, "--yes")

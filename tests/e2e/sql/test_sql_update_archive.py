@@ -78,7 +78,7 @@ def readers_give_before_and_after(site):
     same(len(site.rows("changes", "price_after = price * 100")), 9)
     same(site.rows("updated_goods"), site.rows("changes"))
     site.sql("UPDATE goods SET label = 'theirs' WHERE id = 8;")
-    site.drover("restore", 1, "--filter", '{"id": {"ge": 6}}', "--yes")
+    site.drover("restore", 1, "--filter", '{"id": {"ge": 6}}', "--yes", code=BLOCKED)
     same(updated_ids(site), [1, 2, 3, 4, 5, 8])
     same(site.rows("goods", "id BETWEEN 6 AND 9", "label"), ["old", "old", "theirs"])
     site.drover("rollback", 1, "--yes", code=BLOCKED)
