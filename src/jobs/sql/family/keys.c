@@ -96,7 +96,6 @@ void family_slices_choose(struct family_model *m, struct family_table *t)
     t->chosen += t->kept;
 }
 
-/* For dr_sql_selection.links. */
 /* Whether an update of one column may change another. */
 static bool derives_columns(const struct dr_sql_table *t)
 {
@@ -107,6 +106,7 @@ static bool derives_columns(const struct dr_sql_table *t)
     return derives;
 }
 
+/* For dr_sql_selection.links. */
 static json_t *link_json(const struct family_link *l)
 {
     const struct family_columns *key = &l->child->key, *up = &l->parent->key;
