@@ -13,6 +13,7 @@ import json
 import random
 import subprocess
 import time
+import urllib.parse
 import urllib.request
 import zlib
 from typing import Any, Callable, Optional, Sequence, TypeVar, Union
@@ -45,8 +46,14 @@ def shard_of(key: Key, shard_count: int) -> int:
     return shard
 
 
-def http_map(server: str, table: str, token: Optional[str] = None) -> Callable[[], Record]:
+def http_map(server: str, table: str, token: Optional[str] = None,
+             allow_plain_http: bool = False) -> Callable[[], Record]:
     """Gets the map from a daemon."""
+    address = urllib.parse.urlsplit(server)
+    is_local = address.hostname in ("localhost", "127.0.0.1", "::1")
+    if token and address.scheme != "https" and not is_local and not allow_plain_http:
+        raise ValueError("anybody on the network could read the token; use https://, or allow_plain_http=True")
+
     def fetch() -> Record:
         request = urllib.request.Request(f"{server.rstrip('/')}/tables/{table}")
         if token:

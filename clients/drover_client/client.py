@@ -51,12 +51,14 @@ class Client:
 
     A request that gets no answer within `request_seconds` is sent again, and so is one that finds the daemon down
     or busy. After `outage_seconds` of that, the call raises Unavailable. A call's own `timeout` limits the whole
-    call, and raises TimedOut. `tls` can name a private certificate authority.
+    call, and raises TimedOut. `tls` can name a private certificate authority. A token goes to another
+    machine by http:// only with `allow_plain_http`.
     """
 
     def __init__(self, url: str, token: str | None = None, *, request_seconds: float = 60,
-                 outage_seconds: float = 600, tls: ssl.SSLContext | None = None) -> None:
-        self._transport = Transport(url, token, tls)
+                 outage_seconds: float = 600, tls: ssl.SSLContext | None = None,
+                 allow_plain_http: bool = False) -> None:
+        self._transport = Transport(url, token, tls, allow_plain_http)
         self._request_seconds, self._outage_seconds = request_seconds, outage_seconds
 
     def plan(self, job: Job, *, timeout: float = 600) -> Plan:

@@ -2,6 +2,7 @@
 """Sends one request, and turns its answer into JSON or an exception. Follows no redirect and uses no proxy."""
 import contextlib
 import http.client
+import ipaddress
 import json
 import re
 import ssl
@@ -26,8 +27,15 @@ def parse_object(text: bytes) -> Record | None:
     return value if isinstance(value, dict) else None
 
 
+def is_loopback(host: str) -> bool:
+    try:
+        return ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        return host == "localhost"
+
+
 class Transport:
-    def __init__(self, url: str, token: str | None, tls: ssl.SSLContext | None) -> None:
+    def __init__(self, url: str, token: str | None, tls: ssl.SSLContext | None, allow_plain_http: bool) -> None:
         self._address = urllib.parse.urlsplit(url)
         if self._address.scheme not in ("http", "https") or not self._address.hostname or "@" in self._address.netloc:
             raise ValueError("the URL must look like http://HOST:PORT or https://HOST:PORT, without a login")
@@ -38,6 +46,8 @@ class Transport:
         if token is not None:
             if not HEADER_VALUE.fullmatch(token.strip()):
                 raise ValueError("the token must be printable ASCII without spaces")
+            if not (self._address.scheme == "https" or is_loopback(self._address.hostname) or allow_plain_http):
+                raise ValueError("anybody on the network could read the token; use https://, or allow_plain_http=True")
             self._headers["Authorization"] = f"Bearer {token.strip()}"
 
     def _connect(self, seconds: float) -> http.client.HTTPConnection:

@@ -16,7 +16,8 @@ files: {} # the texts of further files by their names. A daemon runs policies.ya
 secret: drover # your Secret. A daemon needs `tokens` in it, its jobs `job-token`, and the ServiceMonitor `metrics-token`
 moreSecrets: [] # the names of further Secrets for that folder
 
-tlsSecret: "" # with tls.crt, tls.key and ca.crt, valid for the Service's name. Without it the daemon serves plain HTTP
+tlsSecret: "" # with tls.crt, tls.key and ca.crt, valid for the Service's name
+allowPlainHttp: false # a daemon needs this or tlsSecret. Set it if a service mesh encrypts the traffic
 env: {} # such as AWS_REGION or TZ
 envFrom: [] # as in a container, such as [{secretRef: {name: aws}}]. Jobs that are sent to a daemon get neither this nor env
 

@@ -30,6 +30,8 @@ constexpr size_t API_FIELD_BYTES = 128;
 struct dr_tokens;
 /* DR_INPUT names the line, DR_REFUSED says that others may read or change the file. */
 DR_MUST enum dr_code dr_tokens_load(const char *path, struct dr_tokens **out, struct dr_err *err);
+/* One token with every role, named "owner". */
+struct dr_tokens *dr_tokens_of_owner(const char *token);
 /* Leaves *t as it is on a failure. */
 DR_MUST enum dr_code dr_tokens_reload(struct dr_tokens *t, const char *path, struct dr_err *err);
 void dr_tokens_destroy(struct dr_tokens *t); /* accepts NULL */
@@ -48,18 +50,18 @@ const char *dr_role_name(enum dr_api_role role);
 
 /* --- listen.c ------------------------------------------------------------------------------------
  */
-/* Open a listening socket at "ADDR:PORT"; *is_loopback_out and the port it got. */
-DR_MUST enum dr_code dr_listen_open(const char *where, bool must_be_loopback, int *fd_out,
-                                    uint16_t *port_out, struct dr_err *err);
-/* DR_INPUT when `where`, the value of `option`, is not an address; DR_REFUSED when it must be a
- * loopback one and is not. */
-DR_MUST enum dr_code dr_listen_check(const char *option, const char *where, bool must_be_loopback,
-                                     struct dr_err *err);
+/* DR_INPUT when `where`, the value of `option`, is not an address. DR_REFUSED if a network would
+ * reach an anonymous daemon there, or see its tokens. */
+DR_MUST enum dr_code dr_listen_check(const struct dr_serve *s, const char *option,
+                                     const char *where, struct dr_err *err);
+/* Checks s->listen, and opens a socket there. */
+DR_MUST enum dr_code dr_listen_open(const struct dr_serve *s, int *fd_out, uint16_t *port_out,
+                                    struct dr_err *err);
 
 /* --- hosts.c -------------------------------------------------------------------------------------
  */
 #define API_FOREIGN_HOST                                                                           \
-    "without --tokens this daemon answers only for its own host names; use localhost, or add the " \
+    "an anonymous daemon answers only for its own host names; use localhost, or add the "          \
     "name with drover serve --allow-host NAME or to \"allowed_hosts\" in the configuration"
 
 struct dr_call;

@@ -465,7 +465,7 @@ enum dr_code dr_grpc_start(struct dr_api *api, struct dr_grpc **out, struct dr_e
 {
     const char *where = api->serve->grpc_listen;
     *out = nullptr;
-    DR_TRY(dr_listen_check("--grpc-listen", where, api->tokens == nullptr, err));
+    DR_TRY(dr_listen_check(api->serve, "--grpc-listen", where, err));
     struct dr_grpc *g = dr_calloc(1, sizeof *g);
     gpr_set_log_verbosity(GPR_LOG_SEVERITY_ERROR);
     grpc_init();

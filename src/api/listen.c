@@ -75,7 +75,7 @@ static enum dr_code fail_listen(const char *where, const char *what, int number,
                    number == EADDRINUSE ? "; another program is listening there" : "");
 }
 
-static enum dr_code take_where(const char *option, const char *where, bool must_be_loopback,
+static enum dr_code take_where(const struct dr_serve *s, const char *option, const char *where,
                                struct address *a, struct dr_err *err)
 {
     if (!parse_where(where, a)) {
@@ -84,29 +84,39 @@ static enum dr_code take_where(const char *option, const char *where, bool must_
                        "or [::1]:8350",
                        option, where);
     }
-    if (must_be_loopback && !a->is_loopback) {
+    if (a->is_loopback) {
+        return DR_OK;
+    }
+    if (s->tokens_path == nullptr && s->owner_token == nullptr) {
         return dr_fail(err, DR_REFUSED,
                        "%s %s: without tokens everybody who reaches that address could "
-                       "erase data; give --tokens FILE, or listen on 127.0.0.1",
+                       "erase data; leave out --allow-anonymous, or listen on 127.0.0.1",
+                       option, where);
+    }
+    if (s->tls_cert == nullptr && !s->allows_plain_http) {
+        return dr_fail(err, DR_REFUSED,
+                       "%s %s: anybody on the network could read the tokens; give --tls-cert and "
+                       "--tls-key, or --allow-plain-http if something else encrypts the traffic",
                        option, where);
     }
     return DR_OK;
 }
 
-enum dr_code dr_listen_check(const char *option, const char *where, bool must_be_loopback,
+enum dr_code dr_listen_check(const struct dr_serve *s, const char *option, const char *where,
                              struct dr_err *err)
 {
     struct address a;
-    return take_where(option, where, must_be_loopback, &a, err);
+    return take_where(s, option, where, &a, err);
 }
 
-enum dr_code dr_listen_open(const char *where, bool must_be_loopback, int *fd_out,
-                            uint16_t *port_out, struct dr_err *err)
+enum dr_code dr_listen_open(const struct dr_serve *s, int *fd_out, uint16_t *port_out,
+                            struct dr_err *err)
 {
+    const char *where = s->listen;
     struct address a = {};
     int on = 1;
     *fd_out = -1;
-    DR_TRY(take_where("--listen", where, must_be_loopback, &a, err));
+    DR_TRY(take_where(s, "--listen", where, &a, err));
     int fd = socket(a.u.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0) {
         return fail_listen(where, "no socket", errno, err);

@@ -183,7 +183,8 @@ static enum dr_code run_pool(struct dr_api *api, struct dr_serve *s, struct dr_e
     return rc;
 }
 
-/* Lets commands on the same data folder find this daemon. s->listen has been checked. */
+/* Lets its owner, and commands on the same data folder, find this daemon. s->listen has been
+ * checked. */
 static void announce(const struct dr_serve *s, unsigned port)
 {
     char url[DR_NAME_BYTES];
@@ -192,6 +193,10 @@ static void announce(const struct dr_serve *s, unsigned port)
     (void)snprintf(url, sizeof url, "%s://%.*s:%u", s->tls_cert != nullptr ? "https" : "http",
                    host_bytes, s->listen, port);
     dr_queue_announce_daemon(s->queue, url);
+    if (s->shows_link) { /* a browser sends the part after # to nobody */
+        (void)fprintf(stderr, "To sign in to the web page, open %s/#token=%s\n", url,
+                      s->owner_token);
+    }
 }
 
 /* By default glibc has eight heaps for each core, and each keeps the most that it ever needed. */
@@ -222,9 +227,9 @@ enum dr_code dr_api_serve(const struct dr_serve *given, struct dr_err *err)
     if (rc != DR_OK) {
         goto out;
     }
-    if (s->tokens_path == nullptr) {
+    if (api->tokens == nullptr) {
         dr_log(s->log, DR_LOG_WARN, "no tokens: every program on this machine may do everything",
-               "remedy=%s", "--tokens FILE");
+               "remedy=%s", "leave out --allow-anonymous");
     }
     record_access(api);
     announce(s, dr_api_port(api));

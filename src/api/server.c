@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "base/yaml.h"
 #include "management/access/access.h"
+#include "management/owner_token.h"
 
 constexpr size_t CONNECTION_BYTES = 32 * 1024; /* libmicrohttpd's own limit, above ours */
 constexpr size_t DISCARD_BYTES_MAX = 8 * 1024 * 1024;
@@ -65,7 +66,7 @@ enum dr_code dr_call_need(const struct dr_call *c, enum dr_api_role role, const 
     }
     if (role == DR_ROLE_ROWS && c->api->tokens == nullptr) {
         return dr_fail(err, DR_DENIED,
-                       "%s reveals rows, which a daemon without --tokens refuses; start it with "
+                       "%s reveals rows, which an anonymous daemon refuses; start it with "
                        "--allow-rows, or set \"allow_rows\" in the configuration",
                        what);
     }
@@ -233,6 +234,16 @@ static bool check_query(struct dr_call *c)
     return false;
 }
 
+static void fail_unauthorized(struct dr_call *c)
+{
+    dr_call_fail(c, MHD_HTTP_UNAUTHORIZED, "UNAUTHORIZED",
+                 c->api->serve->owner_token == nullptr
+                     ? "a valid token is needed: send Authorization: Bearer TOKEN"
+                     : "a valid token is needed: send Authorization: Bearer TOKEN, or give "
+                       "--token-file; it is in " DR_OWNER_TOKEN_FILE
+                       " in the daemon's data folder");
+}
+
 /* The checks that do not need the body. False if an error response has been queued. */
 static bool admit(struct dr_call *c, const char *path, enum MHD_Result *sent_out)
 {
@@ -262,8 +273,7 @@ static bool admit(struct dr_call *c, const char *path, enum MHD_Result *sent_out
         header = MHD_HTTP_HEADER_WWW_AUTHENTICATE;
         value = "Bearer realm=\"drover-peer\"";
     } else if (!is_known && !is_open) {
-        dr_call_fail(c, MHD_HTTP_UNAUTHORIZED, "UNAUTHORIZED",
-                     "a valid token is needed: send Authorization: Bearer TOKEN");
+        fail_unauthorized(c);
         header = MHD_HTTP_HEADER_WWW_AUTHENTICATE;
         value = "Bearer realm=\"drover\"";
     } else if (c->route == nullptr && dr_rest_refuse_missing(c, path)) {
@@ -530,8 +540,10 @@ static enum dr_code start_servers(struct dr_api *api, int *fd_out, struct dr_err
     const struct dr_serve *s = api->serve;
     if (s->tokens_path != nullptr) {
         DR_TRY(dr_tokens_load(s->tokens_path, &api->tokens, err));
+    } else if (s->owner_token != nullptr) {
+        api->tokens = dr_tokens_of_owner(s->owner_token);
     }
-    DR_TRY(dr_listen_open(s->listen, api->tokens == nullptr, fd_out, &api->port, err));
+    DR_TRY(dr_listen_open(s, fd_out, &api->port, err));
     DR_TRY(start_daemon(api, *fd_out, err));
     return s->grpc_listen != nullptr ? dr_grpc_start(api, &api->grpc, err) : DR_OK;
 }

@@ -219,6 +219,16 @@ enum dr_code dr_tokens_load(const char *path, struct dr_tokens **out, struct dr_
     return DR_OK;
 }
 
+struct dr_tokens *dr_tokens_of_owner(const char *token)
+{
+    struct dr_tokens *t = dr_calloc(1, sizeof *t);
+    t->count = 1;
+    t->token[0] = (struct token){
+        .name = "owner", .grant = {.role = DR_ROLE_ADMIN, .has_rows = true, .has_holds = true}};
+    memcpy(t->token[0].text, token, strnlen(token, TOKEN_BYTES - 1));
+    return t;
+}
+
 enum dr_code dr_tokens_reload(struct dr_tokens *t, const char *path, struct dr_err *err)
 {
     struct dr_tokens *fresh = nullptr;

@@ -182,6 +182,19 @@ bool dr_sealed_url_has_key_file(void)
     return is_stored;
 }
 
+char *dr_sealed_url_derive_secret(const char *purpose)
+{
+    char key[DR_HASH_KEY_BYTES] = "";
+    char *secret = dr_malloc(DR_KEYED_HASH_BYTES);
+    (void)pthread_mutex_lock(&mutex);
+    find_own_key();
+    dr_hex_write(own_key.bytes, sizeof own_key.bytes, key);
+    (void)pthread_mutex_unlock(&mutex);
+    (void)dr_keyed_hash(key, purpose, strlen(purpose), secret);
+    explicit_bzero(key, sizeof key);
+    return secret;
+}
+
 bool dr_sealed_url_is_key_missing(void)
 {
     return is_key_missing;

@@ -10,6 +10,9 @@ void dr_sealed_url_set_folder(const char *data_folder);
 /* Creates the key if there is none. False if it cannot be kept in a file: what is sealed then opens
  * only in this process. */
 bool dr_sealed_url_has_key_file(void);
+/* A secret for one purpose, which all processes with this key agree on. Free it with dr_text_wipe.
+ * May create the key. */
+char *dr_sealed_url_derive_secret(const char *purpose);
 /* Whether this process has met a password that none of its keys opens. */
 bool dr_sealed_url_is_key_missing(void);
 

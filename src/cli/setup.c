@@ -170,9 +170,10 @@ static bool are_errors_shared(const struct dr_cli *c)
     if (c->state_url != nullptr) {
         return !c->is_dry_run && !dr_command_is(c->command, "plan");
     }
+    const bool allows_rows = c->config.allows_rows || dr_args_has(c->args, "allow-rows");
     return dr_command_is(c->command, "serve") &&
            (dr_args_has(c->args, "tokens") ||
-            !(c->config.allows_rows || dr_args_has(c->args, "allow-rows")));
+            (dr_args_has(c->args, "allow-anonymous") && !allows_rows));
 }
 
 static enum dr_code read_settings(struct dr_cli *c, struct dr_err *err)

@@ -31,8 +31,9 @@ enum dr_code dr_findings_of_access(struct dr_queue *q, struct dr_health_report *
     const enum dr_code rc = dr_queue_load_document(q, DR_ACCESS_DOCUMENT, &list, err);
     return list == nullptr
                ? rc
-               : dr_finding_add(r, "open_access", false, json_array_size(list), list,
-                                "tokens with operate or holds can use these; name your stores in "
-                                "the configuration, set named_stores_only, and restart the daemon",
-                                err);
+               : dr_finding_add(
+                     r, "open_access", false, json_array_size(list), list,
+                     "tokens with operate or holds can use these; name your stores in "
+                     "the configuration, remove named_stores_only, and restart the daemon",
+                     err);
 }

@@ -26,10 +26,15 @@ struct dr_serve {
     struct dr_queue *queue; /* owned already */
     struct dr_log *log;
     const struct dr_config *_Atomic config; /* a reload replaces it */
-    const char *listen;               /* "ADDR:PORT", "[ADDR]:PORT"; port 0 takes a free one */
-    const char *tokens_path;          /* NULL: no tokens, which only loopback addresses allow */
+    const char *listen;      /* "ADDR:PORT", "[ADDR]:PORT"; port 0 takes a free one */
+    const char *tokens_path; /* or NULL */
+    /* The only token, if there is no file of them. Without either, callers are anonymous, which
+     * only loopback addresses allow. */
+    const char *owner_token;
+    bool shows_link;                  /* to sign in with owner_token, on standard error */
+    bool allows_plain_http;           /* tokens may cross a network without TLS */
     const json_t *allowed_hosts;      /* strings, beside those of the configuration; may be NULL */
-    bool allows_rows;                 /* without tokens; the configuration can say so too */
+    bool allows_rows;                 /* to anonymous callers; the configuration can say so too */
     const char *api_uri;              /* how peers reach this daemon; NULL: at `listen` */
     const char *tls_cert, *tls_key;   /* PEM texts; NULL: no TLS */
     uint32_t threads;                 /* of the pool; 0: its default */

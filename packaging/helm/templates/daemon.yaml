@@ -7,6 +7,9 @@
 {{- if and $isSeveral (include "drover.claim" .) }}
 {{- fail "daemons cannot share a volume; for more replicas, set config.state and leave out volume.existingClaim" }}
 {{- end }}
+{{- if not (or .Values.tlsSecret .Values.allowPlainHttp) }}
+{{- fail "tokens would cross the network in clear; set tlsSecret, or allowPlainHttp if something else encrypts the traffic" }}
+{{- end }}
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: {{ $name }}}
@@ -39,6 +42,8 @@ spec:
             {{- if .Values.tlsSecret }}
             - --tls-cert=/run/drover/tls.crt
             - --tls-key=/run/drover/tls.key
+            {{- else }}
+            - --allow-plain-http
             {{- end }}
           envFrom: {{ .Values.envFrom | default list | toJson }}
           env: {{- include "drover.workerEnv" . | nindent 12 }}

@@ -34,6 +34,8 @@ spec:
                 - {name: DROVER_SERVER, value: "http{{ if $.Values.tlsSecret }}s{{ end }}://{{ $name }}:8350"}
                 {{- if $.Values.tlsSecret }}
                 - {name: DROVER_CA_FILE, value: /run/drover/ca.crt}
+                {{- else }}
+                - {name: DROVER_ALLOW_PLAIN_HTTP, value: "1"}
                 {{- end }}
               args: {{ concat (list "--token-file=/run/drover/job-token" "--server-wait=10m") $job.args | toJson }}
           volumes: # without the daemon's passwords and keys

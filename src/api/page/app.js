@@ -91,9 +91,20 @@ function askForToken() {
       throw error.status === 401 ? new Error('This token is not valid.') : error;
     }
   }
-  const content = field('Token', input, 'From the file that drover serve --tokens names. It stays in this tab.');
+  const content = field('Token', input, 'From owner.token in the data folder, or from the file that drover serve --tokens names. It stays in this tab.');
   main.replaceChildren(h('section.card.narrow', h('h1', 'Sign in'), form(content, h('button.primary', 'Sign in'), submit)));
   input.focus();
 }
 
+// The link that drover serve prints. The token leaves the address, and so the tab's history.
+function takeTokenOfLink() {
+  const token = location.hash.match(/^#token=(.+)/)?.[1];
+  if (!token) return false;
+  sessionStorage.token = token;
+  history.replaceState(null, '', location.pathname);
+  return true;
+}
+
+takeTokenOfLink();
+addEventListener('hashchange', () => takeTokenOfLink() && location.reload());
 start().catch(error => (error.status === 401 ? askForToken() : render(main, errorNote(error))));

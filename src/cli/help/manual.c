@@ -25,6 +25,7 @@ static const struct {
     const char *text;
 } files[] = {
     {"DIR/queue.db", "SQLite database of operations, steps and the audit log"},
+    {"DIR/owner.token", "the token of a daemon that was started without --tokens"},
     {"DIR/owner.lock", "locked by the process that owns the folder, and contains its name"},
     {"DIR/commands.lock", "shows which of the commands that share the folder are alive"},
     {"DIR/turn.lock", "locked by a check, cleanup or dry run, for which other commands wait"},
@@ -46,6 +47,7 @@ static const struct {
     {"DROVER_ARCHIVE", "the bucket for archives when --archive is not given"},
     {"DROVER_SERVER", "the daemon that runs commands, unless --server, --data or --state is given"},
     {"DROVER_TOKEN", "the token for a daemon when --token-file is not given"},
+    {"DROVER_ALLOW_PLAIN_HTTP", "1 is the same as --allow-plain-http"},
     {"DROVER_CA_FILE", "the certificate authorities to trust for an https:// daemon"},
     {"DROVER_RAFT_SECRET", "the peers' secret when --raft-secret-file is not given"},
     {"DROVER_SECRET", "the token server's master secret when --secret-file is not given"},

@@ -58,6 +58,8 @@ static void carry_global(const struct dr_cli *c, const struct dr_option *option)
         carry(name, given->text, &carried.folder);
     } else if (dr_is_listed(name, "server token-file")) {
         carry(name, given->text, &carried.daemon);
+    } else if (strcmp(name, "allow-plain-http") == 0) {
+        dr_str_addf(&carried.daemon, " --%s", name);
     }
 }
 

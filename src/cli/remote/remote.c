@@ -12,37 +12,12 @@
 #include "base/build.h"
 #include "base/text.h"
 #include "cli/output/output.h"
+#include "cli/remote/target.h"
 #include "management/command_call.h"
 #ifdef DROVER_HTTP
 #include "engine/job/refusals.h"
 #include "net/http/http.h"
 #endif
-
-constexpr int TOKEN_BYTES_MIN = 16;
-constexpr int TOKEN_BYTES_MAX = 127;
-constexpr size_t TOKEN_FILE_BYTES = 64 * 1024;
-
-enum dr_code dr_cli_read_token(const char *option, const char *path, char **out, struct dr_err *err)
-{
-    char *text = nullptr;
-    *out = nullptr;
-    enum dr_code rc = dr_text_load_private(path, TOKEN_FILE_BYTES, &text, err);
-    if (rc != DR_OK) {
-        dr_wrap(err, "--%s", option);
-        return rc;
-    }
-    dr_text_keep_first_line(text);
-    size_t length = strlen(text);
-    if (length < TOKEN_BYTES_MIN || length > TOKEN_BYTES_MAX || strcspn(text, " \t") != length) {
-        dr_text_wipe(text);
-        return dr_fail(err, DR_INPUT,
-                       "--%s: the first line of %s must be a token of %d to %d characters; make "
-                       "one with: openssl rand -hex 24",
-                       option, path, TOKEN_BYTES_MIN, TOKEN_BYTES_MAX);
-    }
-    *out = text;
-    return DR_OK;
-}
 
 #ifndef DROVER_HTTP
 enum dr_code dr_cli_request(struct dr_cli *c, const struct dr_cli_request *request,
@@ -64,27 +39,11 @@ constexpr size_t TIME_BYTES = 32;
 constexpr size_t ANSWER_BYTES_MAX = 64 * 1024 * 1024;
 constexpr int SHOWN_BYTES = 900;
 
-/* "Bearer TOKEN", or NULL without a token. */
-static enum dr_code make_authorization(const struct dr_cli *c, char **out, struct dr_err *err)
-{
-    const char *file = dr_args_text(c->args, "token-file", nullptr);
-    const char *variable = getenv("DROVER_TOKEN");
-    DR_AUTO(secret) char *token = nullptr;
-    *out = nullptr;
-    if (file != nullptr) {
-        DR_TRY(dr_cli_read_token("token-file", file, &token, err));
-    }
-    if (token == nullptr && (variable == nullptr || variable[0] == '\0')) {
-        return DR_OK;
-    }
-    *out = dr_asprintf("Bearer %s", token != nullptr ? token : variable);
-    return DR_OK;
-}
-
 /* One request, over all its attempts. */
 struct exchange {
     struct dr_cli *c;
     const struct dr_cli_request *request;
+    struct dr_cli_target *target; /* found anew for each attempt, as the daemon may restart */
     struct dr_http_request http;
     bool has_taken;   /* a part of the answer, so it cannot begin again */
     bool is_in_doubt; /* an attempt may have been carried out */
@@ -283,6 +242,10 @@ static enum dr_code attempt(struct exchange *x, json_t **out, struct dr_err *err
     const struct dr_http_config config = {.connections_max = 1,
                                           .ca_file = getenv("DROVER_CA_FILE")};
     x->may_pass = false;
+    x->c->error_source = DR_AT_NOTHING;
+    DR_TRY(dr_cli_target_find(x->c, x->request->path, x->target, err));
+    x->http.url = x->target->url;
+    x->http.authorization = x->target->authorization;
     x->c->error_source = DR_AT_STORE;
     DR_TRY(dr_http_create(&config, &h, err));
     x->http.answer_headers = headers;
@@ -326,39 +289,24 @@ static enum dr_code attempt_patiently(struct exchange *x, json_t **out, struct d
     return rc;
 }
 
-static char *url_of(const struct dr_cli *c, const char *path)
-{
-    const char *server = c->server != nullptr      ? c->server
-                         : c->owner.url[0] != '\0' ? c->owner.url
-                                                   : DR_CLI_SERVER;
-    size_t length = strlen(server);
-    while (length > 0 && server[length - 1] == '/') {
-        length--;
-    }
-    return dr_asprintf("%.*s%s", (int)length, server, path);
-}
-
 enum dr_code dr_cli_request(struct dr_cli *c, const struct dr_cli_request *request,
                             json_t **answer_out, struct dr_err *err)
 {
     char own_key[KEY_BYTES];
-    DR_AUTO(secret) char *authorization = nullptr;
+    DR_AUTO(cli_target) struct dr_cli_target target = {};
     DR_AUTO(secret)
     char *text = request->body != nullptr ? dr_json_text_in_order(request->body) : nullptr;
-    DR_AUTO(free) char *url = url_of(c, request->path);
     const char *key = dr_cli_idempotency_key(c);
     *answer_out = nullptr;
     c->error_source = DR_AT_STORE;
     (void)snprintf(own_key, sizeof own_key, "once-%016llx%016llx", (unsigned long long)dr_random(),
                    (unsigned long long)dr_random());
-    DR_TRY(request->body != nullptr && text == nullptr
-               ? dr_fail_text(err)
-               : make_authorization(c, &authorization, err));
-    struct exchange x = {.c = c, .request = request};
+    if (request->body != nullptr && text == nullptr) {
+        return dr_fail_text(err);
+    }
+    struct exchange x = {.c = c, .request = request, .target = &target};
     x.http = (struct dr_http_request){
         .method = request->method,
-        .url = url,
-        .authorization = authorization,
         .idempotency_key =
             key == nullptr && request->is_repeatable && text != nullptr ? own_key : key,
         .timeout_ms = request->is_slow ? SLOW_REQUEST_MS

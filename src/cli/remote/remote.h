@@ -17,7 +17,7 @@ struct dr_cli_request {
     void *take_arg;
 };
 
-/* Sends a request to the daemon, with the token of --token-file or $DROVER_TOKEN, and waits out the
+/* Sends a request to the daemon, with the token that target.c finds, and waits out the
  * daemon's restart. *answer_out is the JSON that came, also on failure, or NULL. A failure has the
  * daemon's own code and words, and sets c->error_source and any c->refusals. DR_UNKNOWN if the
  * outcome was not seen. */
@@ -28,6 +28,10 @@ DR_MUST enum dr_code dr_cli_request(struct dr_cli *c, const struct dr_cli_reques
  * and DR_UNREACHABLE. */
 DR_MUST enum dr_code dr_cli_remote(struct dr_cli *c, const char *method, const char *path,
                                    const json_t *body, json_t **result_out, struct dr_err *err);
+
+/* --- target.c --------------------------------------------------------------------------------- */
+/* Whether tokens may cross a network without TLS, from this client or to this daemon. */
+bool dr_cli_allows_plain_http(const struct dr_cli *c);
 /* The first line of a file only its owner may read: a token. dr_free it. `option` is for messages.
  */
 DR_MUST enum dr_code dr_cli_read_token(const char *option, const char *path, char **out,

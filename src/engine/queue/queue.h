@@ -219,6 +219,8 @@ struct dr_owner {
 };
 /* What another process that owns the folder has announced. */
 void dr_queue_owner(const struct dr_queue *q, struct dr_owner *out);
+/* The same without a queue, for a process that owns the folder alone. */
+void dr_queue_owner_of_folder(const char *data_dir, struct dr_owner *out);
 
 /* --- putting ------------------------------------------------------------------------------- */
 #define DR_ASKED_KEY "asked_hash" /* in summary_json: tells jobs apart */

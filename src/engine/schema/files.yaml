@@ -33,8 +33,8 @@ config:
     log_level: {<<: *text, enum: [error, warn, info, debug], description: by default info for a daemon and otherwise warn}
     log_file: {<<: *text, description: append the log to this file}
     allowed_hosts: {<<: *texts, description: further host names of a daemon without tokens}
-    allow_rows: {<<: *flag, description: let a daemon without tokens serve rows}
-    named_stores_only: {<<: *flag, description: limit tokens below admin to the named stores}
+    allow_rows: {<<: *flag, description: let an anonymous daemon serve rows}
+    named_stores_only: {<<: *flag, description: "false lets tokens below admin name any URL or file, and true only stores by their names"}
     encryption:
       <<: *closed
       description: the keys of archives

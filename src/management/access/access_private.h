@@ -14,6 +14,6 @@ DR_MUST enum dr_code access_check_url(const struct dr_command_call *c, const cha
                                       enum dr_api_role elsewhere, struct dr_err *err);
 DR_MUST enum dr_code access_check_file(const struct dr_command_call *c, const char *path,
                                        struct dr_err *err);
-/* Refuses `what` if the configuration has named_stores_only. */
+/* Needs admin for `what`, unless the configuration turns named_stores_only off. */
 DR_MUST enum dr_code access_check_unnamed(const struct dr_command_call *c, const char *what,
                                           struct dr_err *err);

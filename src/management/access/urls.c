@@ -40,9 +40,15 @@ static bool is_set(const char *variable)
     return value != nullptr && value[0] != '\0';
 }
 
+/* NULL by default. Callers below admin may then use names, and URLs that the daemon was given. */
+static const json_t *named_only_setting(const struct dr_serve *s)
+{
+    return s->config == nullptr ? nullptr : json_object_get(s->config->json, "named_stores_only");
+}
+
 static bool is_named_only(const struct dr_serve *s)
 {
-    return s->config != nullptr && dr_json_get_flag(s->config->json, "named_stores_only");
+    return !json_is_false(named_only_setting(s));
 }
 
 /* ---- reading a URL ---- */
@@ -325,8 +331,24 @@ enum dr_code access_check_unnamed(const struct dr_command_call *c, const char *w
                                   struct dr_err *err)
 {
     char text[WHAT_BYTES];
-    (void)snprintf(text, sizeof text, "this daemon has named_stores_only, so %s", what);
+    (void)snprintf(
+        text, sizeof text,
+        "other tokens than admin use only the stores that the daemon's configuration names, so %s",
+        what);
     return is_named_only(c->serve) ? c->need(c->call, DR_ROLE_ADMIN, text, err) : DR_OK;
+}
+
+/* Whether the configuration, the policy file or the map has this very URL, and that is enough. */
+static bool is_configured(const struct dr_serve *s, const char *url)
+{
+    struct reach nowhere = {};
+    if (s->config == nullptr || named_only_setting(s) != nullptr) {
+        return false;
+    }
+    const struct comparison x = compare(s, url, &nowhere);
+    json_decref(x.here);
+    json_decref(x.anywhere);
+    return x.has_url;
 }
 
 /* Like realpath, also for a file or folders that do not exist yet. */
@@ -467,6 +489,9 @@ enum dr_code access_check_url(const struct dr_command_call *c, const char *url,
         return check_record(c, record, err);
     }
     DR_TRY(rc);
+    if (is_configured(c->serve, url)) {
+        return DR_OK;
+    }
     const bool is_file = dr_url_rules(url)->is_file;
     DR_TRY(is_file ? access_check_file(c, strchr(url, ':') + 1, err) : DR_OK);
     return is_file || dr_url_engine(url) == nullptr || dr_sqldb_url_is_keywords(url)

@@ -5,10 +5,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/build.h"
 #include "base/file.h"
+#include "base/host.h"
+#include "base/sealed_url.h"
 #include "base/text.h"
 #include "base/words.h"
 #include "cli/commands/service/service.h"
@@ -19,6 +22,7 @@
 #include "tables/identity.h"
 #ifdef DROVER_RAFT
 #include "collections/cluster/cluster.h"
+#include "management/owner_token.h"
 #endif
 
 constexpr int SERVE_THREADS_MAX = 256;
@@ -134,6 +138,16 @@ static enum dr_code read_raft_secret(const struct dr_args *a, char **out, struct
     return DR_OK;
 }
 
+/* Without a secret, any user of the machine could join as a peer. Peers on loopback share a
+ * machine, and so their owner's key. */
+static bool needs_owners_secret(const struct dr_args *a)
+{
+    const char *raft = dr_args_text(a, "raft-listen", nullptr);
+    struct dr_host host;
+    return raft != nullptr && !dr_args_has(a, "raft-open") && !dr_args_has(a, "allow-anonymous") &&
+           dr_host_parse(raft, strlen(raft), &host) && host.is_loopback;
+}
+
 /* The URL of the points' store, which leaves the process list at once. NULL: not given. */
 static void take_points_store(const struct dr_args *a, char **out)
 {
@@ -160,6 +174,9 @@ static enum dr_code start_cluster(struct dr_cli *c, const char *peer_token, stru
         return dr_fail(err, DR_INPUT, "--data: the path is too long");
     }
     DR_TRY(read_raft_secret(a, &secret, err));
+    if (secret == nullptr && needs_owners_secret(a)) {
+        secret = dr_sealed_url_derive_secret("raft");
+    }
     take_points_store(a, &points_store);
     (void)snprintf(uri, sizeof uri, "%s://%s", dr_args_has(a, "tls-cert") ? "https" : "http",
                    dr_args_text(a, "listen", DR_SERVE_LISTEN));
@@ -225,6 +242,9 @@ static enum dr_code check_options(const struct dr_cli *c, uint64_t threads, stru
     }
     if (threads > SERVE_THREADS_MAX) {
         return dr_fail(err, DR_USAGE, "--threads must be at most %d", SERVE_THREADS_MAX);
+    }
+    if (dr_args_has(c->args, "allow-anonymous") && dr_args_has(c->args, "tokens")) {
+        return dr_fail(err, DR_USAGE, "--allow-anonymous cannot be used with --tokens");
     }
     if (dr_args_has(c->args, "allow-rows") && dr_args_has(c->args, "tokens")) {
         return dr_fail(err, DR_USAGE,
@@ -297,9 +317,9 @@ static enum dr_code read_tls(const struct dr_args *a, char **cert_out, char **ke
     return dr_file_load(key, PEM_BYTES_MAX, key_out, &bytes, err);
 }
 
-/* What is read before the data folder is touched. */
+/* All but the owner's tokens are read before the data folder is touched. */
 struct access {
-    char *peer_token, *tls_cert, *tls_key;
+    char *owner_token, *peer_token, *tls_cert, *tls_key;
     json_t *allowed_hosts;
 };
 
@@ -314,8 +334,41 @@ static enum dr_code read_access(const struct dr_args *a, struct access *out, str
     return read_tls(a, &out->tls_cert, &out->tls_key, err);
 }
 
+/* Closes a daemon that was given no tokens to all but its owner. */
+static void make_owners_tokens(struct dr_cli *c, struct access *given)
+{
+    struct dr_err unwritten = {};
+    if (dr_args_has(c->args, "tokens") || dr_args_has(c->args, "allow-anonymous")) {
+        return;
+    }
+    if (dr_owner_token_make(c->data_dir, &given->owner_token, &unwritten) == DR_OK) {
+        dr_log(c->log, DR_LOG_INFO, "requests need the owner's token",
+               "file=%s/" DR_OWNER_TOKEN_FILE, c->data_dir);
+    } else {
+        dr_log_err(c->log, DR_LOG_WARN, "the owner's token cannot be saved; give --tokens FILE",
+                   &unwritten);
+    }
+    if (given->peer_token == nullptr && dr_args_has(c->args, "raft-listen")) {
+        given->peer_token = dr_sealed_url_derive_secret("peer");
+    }
+}
+
+/* True for a terminal or a pipe, but not for the journal or a log file that others can read. */
+static bool is_stderr_private(void)
+{
+    struct stat status;
+    return fstat(STDERR_FILENO, &status) == 0 && (status.st_mode & (S_IRGRP | S_IROTH)) == 0;
+}
+
+static bool should_show_link(const struct dr_cli *c, const struct access *given)
+{
+    const bool is_for_people = strcmp(dr_args_text(c->args, "log-format", "human"), "human") == 0;
+    return given->owner_token != nullptr && is_for_people && !c->is_quiet && is_stderr_private();
+}
+
 static void dr_auto_access(struct access *given)
 {
+    dr_text_wipe(given->owner_token);
     dr_text_wipe(given->peer_token);
     dr_text_wipe(given->tls_key);
     dr_free(given->tls_cert);
@@ -345,6 +398,7 @@ enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
     DR_TRY(check_options(c, threads, err));
     DR_TRY(read_access(c->args, &given, err));
     DR_TRY(own_folder(c, &has_catalog, err));
+    make_owners_tokens(c, &given);
     dr_metrics_create(&metrics);
     dr_cli_become_graceful(c);
     enum dr_code rc =
@@ -366,6 +420,9 @@ enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
         .config = &c->config,
         .listen = dr_args_text(c->args, "listen", DR_SERVE_LISTEN),
         .tokens_path = dr_args_text(c->args, "tokens", nullptr),
+        .owner_token = given.owner_token,
+        .shows_link = should_show_link(c, &given),
+        .allows_plain_http = dr_cli_allows_plain_http(c),
         .allowed_hosts = given.allowed_hosts,
         .allows_rows = dr_args_has(c->args, "allow-rows"),
         .api_uri = dr_args_text(c->args, "api-url", nullptr),

@@ -132,12 +132,9 @@ static const char *value_of(const char *field, const char *key)
     return dr_starts_with(field, key) ? field + strlen(key) : nullptr;
 }
 
-void dr_queue_owner(const struct dr_queue *q, struct dr_owner *out)
+/* Fills the rest from out->holder. */
+static void read_field(struct dr_owner *out)
 {
-    *out = (struct dr_owner){};
-    if (!is_folder_locked(q, out->holder, sizeof out->holder)) {
-        return;
-    }
     const char *field = strchr(out->holder, ',');
     if (field == nullptr) {
         return;
@@ -150,5 +147,22 @@ void dr_queue_owner(const struct dr_queue *q, struct dr_owner *out)
     }
     if (op != nullptr) {
         (void)dr_parse_i64(op, &out->op_id);
+    }
+}
+
+void dr_queue_owner(const struct dr_queue *q, struct dr_owner *out)
+{
+    *out = (struct dr_owner){};
+    if (is_folder_locked(q, out->holder, sizeof out->holder)) {
+        read_field(out);
+    }
+}
+
+void dr_queue_owner_of_folder(const char *data_dir, struct dr_owner *out)
+{
+    DR_AUTO(free) char *path = dr_asprintf("%s/owner.lock", data_dir);
+    *out = (struct dr_owner){};
+    if (dr_file_is_locked(path, out->holder, sizeof out->holder)) {
+        read_field(out);
     }
 }
