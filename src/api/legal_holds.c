@@ -31,15 +31,16 @@ enum dr_code dr_api_add_legal_hold(struct dr_call *c, struct dr_err *err)
 
 enum dr_code dr_api_release_legal_hold(struct dr_call *c, struct dr_err *err)
 {
-    const char *reason = nullptr;
+    struct dr_legal_release release = {.name = c->param, .by = c->who};
     if (c->json != nullptr) {
         struct dr_jr jr;
         dr_jr_init(&jr, c->json, "body", err);
-        (void)dr_jr_string(&jr, "reason", false, &reason);
+        (void)dr_jr_string(&jr, "reason", false, &release.reason);
+        (void)dr_jr_string(&jr, "store", false, &release.url);
         DR_TRY(dr_jr_finish(&jr));
     }
     c->status = MHD_HTTP_OK;
-    DR_TRY(dr_legal_hold_release(c->api->serve->queue, c->param, reason, c->who, &c->reply, err));
+    DR_TRY(dr_legal_hold_release(c->api->serve->queue, &release, &c->reply, err));
     dr_erasure_remind(c->api->serve->queue, c->reply);
     return DR_OK;
 }

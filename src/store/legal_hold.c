@@ -77,6 +77,32 @@ enum dr_code dr_store_count_legal(struct dr_store *s, const struct dr_legal_hold
                : dr_fail(err, DR_UNSUPPORTED, "%s cannot count a legal hold", s->shown_url);
 }
 
+static bool has_marks(const struct dr_store *s)
+{
+    return s->ops->legal != nullptr && s->ops->legal->read_marks != nullptr;
+}
+
+enum dr_code dr_store_read_marks(struct dr_store *s, const char *database, json_t *texts,
+                                 struct dr_err *err)
+{
+    return has_marks(s) ? s->ops->legal->read_marks(s->impl, database, texts, err) : DR_OK;
+}
+
+enum dr_code dr_store_write_mark(struct dr_store *s, const struct dr_legal_mark *mark,
+                                 struct dr_err *err)
+{
+    return has_marks(s) ? s->ops->legal->write_mark(s->impl, mark, err) : DR_OK;
+}
+
+enum dr_code dr_legal_fail_lost_field(const struct dr_legal_hold *hold, const char *field,
+                                      struct dr_err *err)
+{
+    return dr_fail(err, DR_REFUSED,
+                   "legal hold %s selects by %s, which no item of %s has any more; if it was "
+                   "renamed, add a hold with the new name and release %s",
+                   hold->name, field, hold->table, hold->name);
+}
+
 enum dr_code dr_legal_count_missing(const struct dr_legal_hold *hold, struct dr_err *err)
 {
     dr_err_clear(err);

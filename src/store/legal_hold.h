@@ -30,12 +30,14 @@ struct dr_legal_hold {
     bool has_exact_types; /* the filter's values are not to be converted */
     const char *gap_id;   /* of its first count; see struct dr_legal_count */
     const char *kinds;    /* JSON text: what the filter's fields were when the hold was added */
+    /* Those of an SQL table. Elsewhere the fields of the filter that some item had at that time. */
+    struct dr_legal_list columns;
 
     /* Only SQL stores use the rest, which sql/legal/README.md explains. */
     bool with_children, has_children, is_sharded, is_partitioned, is_tree;
     bool is_child, is_later, is_again, is_strict, is_erasing;
     const char *own, *held, *moving, *zone, *path, *nulls, *parts, *newest, *sample, *sample_keys;
-    struct dr_legal_list columns, pinned, copies;
+    struct dr_legal_list pinned, copies, known_links;
     struct dr_legal_hold *next_child; /* a chain from the hold through its dependent tables */
     dr_mono_ms later_until;
 };
@@ -80,6 +82,15 @@ static inline const char *dr_legal_shown_keys(const struct dr_store_holds *holds
     return holds->shown_keys != nullptr ? holds->shown_keys : holds->keys;
 }
 
+#define DR_LEGAL_MARKS "drover_holds" /* the table, collection, key or folder that has them */
+
+/* What a hold leaves in its store, so that other installations know of it (engine/legal). */
+struct dr_legal_mark {
+    const char *database; /* in which it lies; NULL if the store has only one */
+    const char *id;       /* 16 hexadecimal digits */
+    const char *text;     /* JSON; NULL removes the mark */
+};
+
 struct dr_legal_ops {
     /* Checks a new hold's selection against the server, completes its names, and counts. */
     enum dr_code (*examine)(void *impl, struct dr_legal_hold *hold, struct dr_legal_count *out,
@@ -93,6 +104,12 @@ struct dr_legal_ops {
     /* Optional. Sets *name_out to a hold that concerns a table without naming it, or to NULL. */
     enum dr_code (*find)(void *impl, const char *database, const char *table, const char **name_out,
                          struct dr_err *err);
+    /* Appends to `texts` the marks that may concern `database`, which may be NULL. A login that
+     * cannot tell whether there are any finds none. Both are NULL for a store that no other
+     * installation can reach. */
+    enum dr_code (*read_marks)(void *impl, const char *database, json_t *texts, struct dr_err *err);
+    /* Repeating it changes nothing. */
+    enum dr_code (*write_mark)(void *impl, const struct dr_legal_mark *mark, struct dr_err *err);
     bool finds_by_items;        /* `find` counts, so naming a table does not hold it by itself */
     bool has_harmless_commands; /* none of the store's commands can destroy an item */
 };
@@ -127,6 +144,12 @@ DR_MUST enum dr_code dr_store_examine_legal(struct dr_store *s, json_t *stored,
 DR_MUST enum dr_code dr_store_count_legal(struct dr_store *s, const struct dr_legal_hold *hold,
                                           struct dr_legal_count *out, struct dr_err *err);
 
+/* See dr_legal_ops. Both do nothing in a store without marks. */
+DR_MUST enum dr_code dr_store_read_marks(struct dr_store *s, const char *database, json_t *texts,
+                                         struct dr_err *err);
+DR_MUST enum dr_code dr_store_write_mark(struct dr_store *s, const struct dr_legal_mark *mark,
+                                         struct dr_err *err);
+
 /* ---- for adapters; pure ---- */
 
 static inline bool dr_legal_has_holds(const struct dr_legal_holds *holds)
@@ -136,6 +159,9 @@ static inline bool dr_legal_has_holds(const struct dr_legal_holds *holds)
 
 /* For a count whose table is missing: it has no items, if this is certainly the hold's store. */
 DR_MUST enum dr_code dr_legal_count_missing(const struct dr_legal_hold *hold, struct dr_err *err);
+/* DR_REFUSED for a job on a table whose items no longer have one of the hold's `columns`. */
+enum dr_code dr_legal_fail_lost_field(const struct dr_legal_hold *hold, const char *field,
+                                      struct dr_err *err);
 /* Whether the hold's names include the table. A NULL name stands for any. */
 bool dr_legal_names(const struct dr_legal_hold *hold, const char *database, const char *table);
 bool dr_legal_selects_key(const struct dr_legal_hold *hold, const char *key, size_t len);

@@ -27,7 +27,7 @@ static const struct field {
     {"copies", LIST, AT(copies)}, {"sample_keys", TEXT, AT(sample_keys)},
     {"sharded", FLAG, AT(is_sharded)}, {"is_exact", FLAG, AT(is_exact)},
     {"exact_types", FLAG, AT(has_exact_types)}, {"kinds", JSON, AT(kinds)},
-    {"gap_id", TEXT, AT(gap_id)},
+    {"gap_id", TEXT, AT(gap_id)}, {"known_links", LIST, AT(known_links)},
     {"is_strict", FLAG, AT(is_strict)}, {"is_erasing", FLAG, AT(is_erasing)}, {}};
 /* clang-format on */
 

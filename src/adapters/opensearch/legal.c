@@ -243,5 +243,7 @@ const struct dr_legal_ops search_legal_ops = {.examine = examine,
                                               .count = count,
                                               .use = use,
                                               .find = find,
+                                              .read_marks = search_read_marks,
+                                              .write_mark = search_write_mark,
                                               .finds_by_items = true,
                                               .has_harmless_commands = true};

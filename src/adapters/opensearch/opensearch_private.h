@@ -356,6 +356,8 @@ STORE_OP(restore);
 STORE_OP(check_undo);
 STORE_OP(command);
 extern const struct dr_legal_ops search_legal_ops;
+enum dr_code search_read_marks(void *impl, const char *database, json_t *texts, struct dr_err *err);
+enum dr_code search_write_mark(void *impl, const struct dr_legal_mark *mark, struct dr_err *err);
 extern const struct dr_partition_ops search_drop_ops;
 /* The `partition` of the step that drops the index, or else why it must stay; see drop.c. */
 DR_MUST enum dr_code search_plan_drop(const struct search_index *x, struct dr_arena *arena,

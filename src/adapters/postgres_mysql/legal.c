@@ -34,8 +34,22 @@ static enum dr_code find(void *impl, const char *database, const char *table, co
     return dr_sql_legal_find(s->db, s->holds, database, table, name_out, err);
 }
 
-const struct dr_legal_ops sql_store_legal_ops = {
-    .examine = examine, .count = count, .use = use, .find = find};
+static enum dr_code read_marks(void *impl, const char *database, json_t *texts, struct dr_err *err)
+{
+    return dr_sql_legal_read_marks(((struct sql_store *)impl)->db, texts, err);
+}
+
+static enum dr_code write_mark(void *impl, const struct dr_legal_mark *mark, struct dr_err *err)
+{
+    return dr_sql_legal_write_mark(((struct sql_store *)impl)->db, mark, err);
+}
+
+const struct dr_legal_ops sql_store_legal_ops = {.examine = examine,
+                                                 .count = count,
+                                                 .use = use,
+                                                 .find = find,
+                                                 .read_marks = read_marks,
+                                                 .write_mark = write_mark};
 
 enum dr_code sql_store_guard_legal(struct sql_store *s, const struct sql_store_walk *w,
                                    bool is_mask, struct dr_err *err)

@@ -7,6 +7,8 @@
 
 #include "adapters/qdrant/filter.h"
 #include "adapters/qdrant/qdrant_private.h"
+#include "base/json_form.h"
+#include "base/words.h"
 
 static enum dr_code concerns(struct qdrant_store *s, const struct dr_legal_hold *hold,
                              const char *collection, bool *out, struct dr_err *err)
@@ -42,6 +44,75 @@ enum dr_code qdrant_narrow(struct qdrant_store *s, const char *collection, bool 
         dr_str_addf(buffer, "{\"must\":[%.*s],\"%s\":[%s]}", (int)filter->len, filter->at,
                     is_inverted ? "should" : "must_not", dr_str_text(&held));
         *filter = (struct dr_json_span){dr_str_text(buffer), buffer->len};
+    }
+    return DR_OK;
+}
+
+/* Whether a point has a value in the field. With NULL: whether there is any point. A strict mode
+ * may forbid the question, and the answer is then yes. */
+static enum dr_code find_field(const struct qdrant_store *s, const char *collection,
+                               const char *field, bool *has_out, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *page = nullptr;
+    DR_AUTO(json)
+    json_t *body =
+        field == nullptr
+            ? dr_json_form("{'limit':1}")
+            : dr_json_form("{'limit':1,'filter':{'must_not':[{'is_empty':{'key':%s}}]}}", field);
+    DR_AUTO(free) char *text = dr_json_text(body);
+    const struct dr_qdrant_call call = {"POST", collection, "/points/scroll", .body = text};
+    const enum dr_code rc = dr_qdrant_ask(s->client, &call, &page, err);
+    *has_out = rc == DR_INPUT || dr_json_get_length(page, "points") > 0;
+    return rc == DR_INPUT ? DR_OK : rc;
+}
+
+/* A filter on a field that was renamed selects nothing, without an error. */
+static enum dr_code check_fields(struct qdrant_store *s, const struct dr_legal_hold *hold,
+                                 const char *collection, struct dr_err *err)
+{
+    bool is_concerned = false;
+    if (hold->is_certain && hold->columns.count > 0) {
+        DR_TRY(concerns(s, hold, collection, &is_concerned, err));
+    }
+    for (size_t i = 0; is_concerned && i < hold->columns.count; i++) {
+        bool has_field = false;
+        bool has_points = false;
+        DR_TRY(find_field(s, collection, hold->columns.text[i], &has_field, err));
+        DR_TRY(has_field ? DR_OK : find_field(s, collection, nullptr, &has_points, err));
+        if (has_points) {
+            return dr_legal_fail_lost_field(hold, hold->columns.text[i], err);
+        }
+    }
+    return DR_OK;
+}
+
+enum dr_code qdrant_check_fields(struct qdrant_store *s, const char *collection, struct dr_err *err)
+{
+    for (const struct dr_legal_hold *hold = s->holds != nullptr ? s->holds->first : nullptr;
+         hold != nullptr; hold = hold->next) {
+        DR_TRY(check_fields(s, hold, collection, err));
+    }
+    return DR_OK;
+}
+
+/* Adds to hold->columns. `term` is a filter, a condition or a list of those. */
+// NOLINTNEXTLINE(misc-no-recursion)
+static enum dr_code record_fields(const struct qdrant_store *s, struct dr_legal_hold *hold,
+                                  const char *collection, const json_t *term, struct dr_err *err)
+{
+    const char *field = dr_json_get_text(term, "key");
+    bool is_used = false;
+    DR_TRY(field == nullptr ? DR_OK : find_field(s, collection, field, &is_used, err));
+    if (is_used) {
+        dr_legal_list_add(&hold->columns, field);
+    }
+    DR_JSON_EACH (inner, term) {
+        DR_TRY(record_fields(s, hold, collection, inner, err));
+    }
+    DR_JSON_MEMBERS (key, inner, term) {
+        if (dr_is_listed(key, "must should must_not")) {
+            DR_TRY(record_fields(s, hold, collection, inner, err));
+        }
     }
     return DR_OK;
 }
@@ -92,8 +163,9 @@ static enum dr_code examine(void *impl, struct dr_legal_hold *hold, struct dr_le
     }
     DR_TRY(filter == nullptr ? DR_OK : dr_qdrant_filter_check(filter, "filter", nullptr, err));
     DR_TRY(dr_qdrant_resolve(s->client, name, &resolved, err));
-    hold->kin.arena = hold->arena;
+    hold->kin.arena = hold->columns.arena = hold->arena;
     dr_legal_list_add(&hold->kin, resolved);
+    DR_TRY(record_fields(s, hold, resolved, filter, err));
     return dr_qdrant_count(s->client, resolved, filter_of(hold), (struct dr_json_span){},
                            &out->items, err);
 }
@@ -117,5 +189,9 @@ static void use(void *impl, struct dr_legal_holds *holds)
     ((struct qdrant_store *)impl)->holds = holds;
 }
 
-const struct dr_legal_ops qdrant_legal_ops = {
-    .examine = examine, .count = count, .use = use, .find = find};
+const struct dr_legal_ops qdrant_legal_ops = {.examine = examine,
+                                              .count = count,
+                                              .use = use,
+                                              .find = find,
+                                              .read_marks = qdrant_read_marks,
+                                              .write_mark = qdrant_write_mark};

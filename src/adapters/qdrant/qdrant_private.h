@@ -94,6 +94,9 @@ static inline const char *qdrant_filter_key(struct dr_json_span job)
 /* ---- legal.c: `collection` is not an alias ---- */
 
 extern const struct dr_legal_ops qdrant_legal_ops;
+/* DR_REFUSED if a hold on the collection selects by a field that its points no longer have. */
+DR_MUST enum dr_code qdrant_check_fields(struct qdrant_store *s, const char *collection,
+                                         struct dr_err *err);
 /* If holds concern the collection, points *filter at a narrower one in the empty `buffer`. */
 DR_MUST enum dr_code qdrant_narrow(struct qdrant_store *s, const char *collection, bool is_inverted,
                                    struct dr_json_span *filter, struct dr_str *buffer,
@@ -118,3 +121,8 @@ enum dr_code qdrant_check_undo(void *impl, const struct dr_range *range,
                                struct dr_undo_check *check, struct dr_err *err);
 enum dr_code qdrant_restore(void *impl, const struct dr_range *range, const struct dr_batch *batch,
                             struct dr_tally *tally, struct dr_err *err);
+
+/* ---- marks.c: as in struct dr_legal_ops ---- */
+
+enum dr_code qdrant_read_marks(void *impl, const char *database, json_t *texts, struct dr_err *err);
+enum dr_code qdrant_write_mark(void *impl, const struct dr_legal_mark *mark, struct dr_err *err);

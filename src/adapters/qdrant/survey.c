@@ -160,6 +160,7 @@ static enum dr_code run_survey(void *impl, struct survey *s, const char *spec,
     }
     DR_TRY(dr_qdrant_resolve(s->client, name, &s->name, err));
     DR_TRY(dr_qdrant_describe(s->client, s->name, &s->today, err));
+    DR_TRY(qdrant_check_fields(impl, s->name, err));
     DR_TRY(qdrant_count_held(impl, s->name, s->filter, (struct dr_json_span){}, &s->held, err));
     DR_TRY(qdrant_narrow(impl, s->name, false, &s->filter, &narrowed, err));
     return fill(s, job, survey, err);

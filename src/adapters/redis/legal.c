@@ -18,11 +18,20 @@ static const char *database_of(const struct redis_store *s, char name[NAME_BYTES
     return name;
 }
 
+static const struct dr_item marks_key = {.key = DR_LEGAL_MARKS,
+                                         .key_len = sizeof DR_LEGAL_MARKS - 1};
+
+static bool is_marks_key(const struct dr_item *item)
+{
+    return item->key_len == marks_key.key_len &&
+           memcmp(item->key, marks_key.key, marks_key.key_len) == 0;
+}
+
 bool redis_legal_admits(const struct redis_store *s, const struct dr_item *item)
 {
     char name[NAME_BYTES];
-    return dr_legal_has_key(s->holds, database_of(s, name), item->key, item->key_len) ==
-           s->holds->is_inverted;
+    const bool is_held = dr_legal_has_key(s->holds, database_of(s, name), item->key, item->key_len);
+    return is_held == s->holds->is_inverted && !is_marks_key(item);
 }
 
 /* SCAN can show a key twice, so the keys are collected as hashes. */
@@ -93,7 +102,7 @@ static enum dr_code take_page(struct census *c, const struct redis_node *n, cons
     for (size_t i = 0; i < page->elements; i++) {
         const redisReply *name = page->element[i];
         key[count] = (struct dr_item){.key = name->str, .key_len = (uint32_t)name->len};
-        count += dr_legal_selects_key(c->hold, name->str, name->len);
+        count += dr_legal_selects_key(c->hold, name->str, name->len) && !is_marks_key(&key[count]);
     }
     return take_keys(c, n, key, count, true, err);
 }
@@ -173,4 +182,48 @@ static void use(void *impl, struct dr_legal_holds *holds)
     ((struct redis_store *)impl)->holds = holds;
 }
 
-const struct dr_legal_ops redis_legal_ops = {.examine = examine, .count = count, .use = use};
+/* The marks are the fields of one hash. Without a cluster, the first primary has it. */
+static enum dr_code ask_about_marks(struct redis_store *s, const char *const *words,
+                                    redisReply **out, struct dr_err *err)
+{
+    uint16_t primary[REDIS_NODES_MAX];
+    struct redis_call *call = nullptr;
+    DR_TRY(s->is_kind_known ? DR_OK : redis_learn(s, err));
+    if (redis_primaries(s, primary) == 0) {
+        return dr_fail(err, DR_UNREACHABLE, "redis: no primary is known");
+    }
+    DR_TRY(redis_ask_each(s, s->node[primary[0]]->name, words, &marks_key, 1, &call, err));
+    *out = call->reply;
+    return redis_is_error(*out, "") ? redis_fail_reply(call->to, *out, words[0], err) : DR_OK;
+}
+
+static enum dr_code read_marks(void *impl, const char *database, json_t *texts, struct dr_err *err)
+{
+    DR_AUTO(reply) redisReply *r = nullptr;
+    const enum dr_code rc =
+        ask_about_marks(impl, (const char *[]){"HVALS", REDIS_THE_KEY, nullptr}, &r, err);
+    if (r != nullptr && redis_is_unavailable(r)) {
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    DR_TRY(rc);
+    for (size_t i = 0; r != nullptr && i < r->elements; i++) {
+        DR_TRY(
+            dr_json_add(texts, json_stringn_nocheck(r->element[i]->str, r->element[i]->len), err));
+    }
+    return DR_OK;
+}
+
+static enum dr_code write_mark(void *impl, const struct dr_legal_mark *mark, struct dr_err *err)
+{
+    DR_AUTO(reply) redisReply *r = nullptr;
+    const char *command = mark->text != nullptr ? "HSET" : "HDEL";
+    return ask_about_marks(
+        impl, (const char *[]){command, REDIS_THE_KEY, mark->id, mark->text, nullptr}, &r, err);
+}
+
+const struct dr_legal_ops redis_legal_ops = {.examine = examine,
+                                             .count = count,
+                                             .use = use,
+                                             .read_marks = read_marks,
+                                             .write_mark = write_mark};

@@ -55,6 +55,7 @@ enum dr_code objects_is_of_archive(const struct objects_store *s, const char *na
     }
     *out = is_piece(name) || ends_with(name, 3, ID "/" ENCRYPTED_ID "/key") ||
            ends_with(name, 3, ID "/" ENCRYPTED_ID "/manifest.json") ||
+           ends_with(name, 2, DR_LEGAL_MARKS "/" NUMBER) ||
            ends_with(name, 2, "legal-holds/" ID ".[0-9]*.added") ||
            ends_with(name, 2, "legal-holds/" ID ".[0-9]*.released");
     if (*out || !(ends_with(name, 3, ID "/" ID "/manifest.json") ||

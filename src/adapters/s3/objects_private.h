@@ -82,7 +82,7 @@ bool objects_agree(const json_t *a, const json_t *b, const char *const *keys);
 /* Whether today's version has the tags and at least the headers of the archived one. */
 bool objects_has_facts_of(const json_t *archived, const json_t *today);
 
-/* ---- walk.c, erase.c, restore.c, rehearse.c: as in struct dr_store_ops ---- */
+/* ---- walk.c, marks.c, erase.c, restore.c, rehearse.c: as in struct dr_store_ops ---- */
 
 enum dr_code objects_check_undo(void *impl, const struct dr_range *range,
                                 struct dr_undo_check *check, struct dr_err *err);
@@ -94,6 +94,9 @@ enum dr_code objects_count_hold(void *impl, const struct dr_legal_hold *hold,
                                 struct dr_legal_count *out, struct dr_err *err);
 enum dr_code objects_examine(void *impl, struct dr_legal_hold *hold, struct dr_legal_count *out,
                              struct dr_err *err);
+enum dr_code objects_read_marks(void *impl, const char *database, json_t *texts,
+                                struct dr_err *err);
+enum dr_code objects_write_mark(void *impl, const struct dr_legal_mark *mark, struct dr_err *err);
 enum dr_code objects_scan(void *impl, const struct dr_range *range, const struct dr_budget *budget,
                           const struct dr_cursor *from, struct dr_batch *batch, struct dr_err *err);
 enum dr_code objects_erase(void *impl, const struct dr_range *range, const struct dr_batch *batch,

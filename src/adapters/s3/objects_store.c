@@ -157,8 +157,11 @@ static void use_holds(void *impl, struct dr_legal_holds *holds)
 
 const struct dr_store_ops *dr_store_objects_ops(void)
 {
-    static const struct dr_legal_ops legal = {
-        .examine = objects_examine, .count = objects_count_hold, .use = use_holds};
+    static const struct dr_legal_ops legal = {.examine = objects_examine,
+                                              .count = objects_count_hold,
+                                              .use = use_holds,
+                                              .read_marks = objects_read_marks,
+                                              .write_mark = objects_write_mark};
     static const struct dr_store_ops ops = {
         .can = DR_CAN_SCAN | DR_CAN_COUNT | DR_CAN_RESTORE,
         .open = open_store,

@@ -50,8 +50,27 @@ static enum dr_code find(void *impl, const char *database, const char *table, co
     return n != nullptr ? dr_sql_legal_find(n->db, n->holds, "main", table, name_out, err) : DR_OK;
 }
 
-const struct dr_legal_ops sqlite_legal_ops = {
-    .examine = examine, .count = count, .use = use, .find = find};
+static enum dr_code read_marks(void *impl, const char *database, json_t *texts, struct dr_err *err)
+{
+    struct sqlite_store *s = impl;
+    struct sqlite_node *n = nullptr;
+    DR_TRY(s->is_plain ? open_main(s, &n, err) : DR_OK);
+    return n != nullptr ? dr_sql_legal_read_marks(n->db, texts, err) : DR_OK;
+}
+
+static enum dr_code write_mark(void *impl, const struct dr_legal_mark *mark, struct dr_err *err)
+{
+    struct sqlite_node *n = nullptr;
+    DR_TRY(open_main(impl, &n, err));
+    return n != nullptr ? dr_sql_legal_write_mark(n->db, mark, err) : DR_OK;
+}
+
+const struct dr_legal_ops sqlite_legal_ops = {.examine = examine,
+                                              .count = count,
+                                              .use = use,
+                                              .find = find,
+                                              .read_marks = read_marks,
+                                              .write_mark = write_mark};
 
 enum dr_code sqlite_read_legal(struct sqlite_node *n, struct sqlite_open_table *t,
                                struct dr_err *err)

@@ -75,11 +75,14 @@ static const struct dr_option work_options[] = {
 static const struct dr_option serve_options[] = {
     {"listen", "ADDR:PORT", "address of the HTTP API (default " DR_SERVE_LISTEN ")",
      .type = DR_OPT_TEXT},
-    {"tokens", "FILE", "the API's tokens and roles; required except on loopback",
+    {"tokens", "FILE", "the API's tokens and roles (default: only DATA/owner.token)",
      .type = DR_OPT_TEXT},
-    {"allow-host", "NAME", "without --tokens, also answer for this host name; may be repeated",
-     DR_OPT_TEXT, .is_many = true},
-    {"allow-rows", nullptr, "without --tokens, let every local user read archived rows",
+    {"allow-anonymous", nullptr, "let every local user delete data without a token; loopback only",
+     .type = DR_OPT_FLAG},
+    {"allow-host", "NAME",
+     "with --allow-anonymous, also answer for this host name; may be repeated", DR_OPT_TEXT,
+     .is_many = true},
+    {"allow-rows", nullptr, "with --allow-anonymous, let every local user read archived rows",
      .type = DR_OPT_FLAG},
     {"threads", "N", "number of concurrent steps", .type = DR_OPT_U64},
     {"raft-listen", "ADDR:PORT", "run as a peer of a cluster, with Raft at this address",
@@ -671,8 +674,8 @@ static const struct dr_command other_commands[] = {
     {"legal-hold add", "NAME [IDENTITY=VALUE...]", 1, 1 + DR_SUBJECT_IDENTITIES_MAX,
      "keep selected items from every deletion",
      "Checks the selection, and says how many items it holds. Once it has returned, no operation "
-     "deletes or masks them or deletes their parents, and archives that may contain them do not "
-     "expire.",
+     "deletes or changes them, their children or their parents, and archives that may contain them "
+     "do not expire. A mark in the store refuses the jobs of other installations.",
      .action = dr_cli_legal_add, .reach = {DR_WAY_SENT, DR_ROLE_HOLDS, .is_heavy = true}},
     {"legal-hold list", "", 0, 0, "list the legal holds",
      "ITEMS is the count at the time when the legal hold was added.", dr_cli_legal_list_options,

@@ -271,7 +271,8 @@ static enum dr_code remind(void *arg, const struct dr_erasure *e, struct dr_err 
 void dr_erasure_remind(struct dr_queue *q, json_t *hold)
 {
     struct dr_err why = {};
-    struct listing r = {q, .list = json_array()};
+    json_t *earlier = json_object_get(hold, "warnings");
+    struct listing r = {q, .list = earlier != nullptr ? json_incref(earlier) : json_array()};
     if (dr_queue_each_unsettled_erasure(q, remind, &r, &why) != DR_OK) {
         dr_json_push(&r.list, json_string("erasures could not be checked for held items; see "
                                           "drover subject list"));

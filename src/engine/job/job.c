@@ -370,6 +370,9 @@ static enum dr_code make_plan(const struct dr_job_rules *rules, const struct dr_
     uint32_t can = p->session.store == nullptr ? 0 : dr_store_can(p->session.store);
     DR_TRY(dr_plan_make(p->request, p->survey, can, &p->plan, err));
     DR_TRY(dr_legal_hold_plan(p->plan, p->session.store, err));
+    *error_source_out = DR_AT_STORE;
+    DR_TRY(dr_legal_hold_guard_marks(queue_of(context), p->plan, p->session.store, err));
+    *error_source_out = DR_AT_NOTHING;
     if (context != nullptr && context->archive_url != nullptr) {
         *error_source_out = DR_AT_STORE;
         DR_TRY(

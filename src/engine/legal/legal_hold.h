@@ -19,18 +19,25 @@ struct dr_session;
 struct dr_warnings;
 
 /* `request` has "name", "store", "reason" and the keys of a selection; or in place of store and
- * selection "person", and perhaps the path "map". Returns when no batch that was begun without the
- * hold can commit any more. *out is the record, with "warnings". Repeating it is harmless;
- * DR_EXISTS if an active hold of that name selects something else. */
+ * selection "person", and perhaps the path "map". It may have "accept". Returns when no batch that
+ * was begun without the hold can commit any more. *out is the record, with "warnings". Repeating it
+ * is harmless; DR_EXISTS if an active hold of that name selects something else. */
 DR_MUST enum dr_code dr_legal_hold_add(struct dr_queue *q, const json_t *request, const char *by,
                                        json_t **out, struct dr_err *err);
 /* Before a job on `url` is planned: adds to each person's hold what their new items lead to in
  * such a store, like the receipt of a new order. Fails if it cannot search. */
 DR_MUST enum dr_code dr_legal_hold_extend(struct dr_queue *q, const char *url,
                                           struct dr_warnings *warnings, struct dr_err *err);
-/* `reason` may be NULL. DR_NOT_FOUND unless a hold of that name is active. */
-DR_MUST enum dr_code dr_legal_hold_release(struct dr_queue *q, const char *name, const char *reason,
-                                           const char *by, json_t **out, struct dr_err *err);
+
+struct dr_legal_release {
+    const char *name, *by;
+    const char *reason; /* may be NULL */
+    const char *url; /* or NULL. The marks of that name in this store go, whoever has left them */
+};
+/* *out is the record with "warnings", or only "name", "active" and "warnings" if there was just a
+ * mark. DR_NOT_FOUND if there is neither an active hold nor such a mark. */
+DR_MUST enum dr_code dr_legal_hold_release(struct dr_queue *q, const struct dr_legal_release *r,
+                                           json_t **out, struct dr_err *err);
 /* An array of records, oldest first. */
 DR_MUST enum dr_code dr_legal_hold_list(struct dr_queue *q, bool with_released, json_t **out,
                                         struct dr_err *err);
@@ -59,6 +66,10 @@ DR_MUST enum dr_code dr_legal_hold_guard_session(const struct dr_session *s, str
  * may be NULL. */
 DR_MUST enum dr_code dr_legal_hold_plan(struct dr_plan *p, struct dr_store *store,
                                         struct dr_err *err);
+/* DR_REFUSED if the store has the mark of a hold that this state does not know, and the plan could
+ * change its items. `q` and `store` may be NULL. */
+DR_MUST enum dr_code dr_legal_hold_guard_marks(struct dr_queue *q, const struct dr_plan *p,
+                                               struct dr_store *store, struct dr_err *err);
 /* For work without a store handle: DR_REFUSED if a hold could concern a table of that name at
  * `url`. Does not connect. `q` may be NULL. */
 DR_MUST enum dr_code dr_legal_hold_guard_table(struct dr_queue *q, const char *url,

@@ -36,3 +36,38 @@ static inline void dr_auto_holds(struct dr_legal_holds *holds)
  */
 DR_MUST enum dr_code legal_compare(struct dr_queue *q, bool is_forced, const char *confirmed,
                                    int64_t *version_out, struct dr_err *err);
+
+/* ---- marks.c ---- */
+
+/* Adds the tables of an examined selection to `places`: {URL: {DATABASE or "": [TABLE]}}.
+ * Does nothing if that is NULL. */
+void legal_marks_note(json_t *places, const char *url, const json_t *selection);
+/* Marks one of those URLs. Of `hold` it reads `name` and `added_at`. */
+DR_MUST enum dr_code legal_marks_write(struct dr_queue *q, const struct dr_legal_row *hold,
+                                       const char *url, const json_t *databases,
+                                       struct dr_err *err);
+
+struct legal_unmarking {
+    const char *name;
+    dr_wall_ms kept_ms;      /* the marks of the hold that was added at this time stay */
+    bool takes_foreign;      /* those of other installations go too */
+    size_t removed, foreign; /* counted by the call; the latter have stayed */
+};
+/* `database` may be NULL. */
+DR_MUST enum dr_code legal_marks_remove(struct dr_queue *q, const char *url, const char *database,
+                                        struct legal_unmarking *u, struct dr_err *err);
+
+/* ---- records.c ---- */
+
+DR_MUST enum dr_code legal_check_reason(const char *reason, struct dr_err *err);
+/* The newest record of that name. */
+DR_MUST enum dr_code legal_find_record(struct dr_queue *q, const char *name, json_t **out,
+                                       struct dr_err *err);
+/* Holds can be listed, stored and released while their copies are out of reach. */
+void legal_try_compare(struct dr_queue *q);
+
+/* ---- archived.c ---- */
+
+/* Whether the operation's archive, read item by item, has nothing under the holds on its store.
+ * False also if that cannot be found out. */
+bool legal_is_archive_free(struct dr_queue *q, const struct dr_op *op);

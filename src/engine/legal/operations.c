@@ -3,6 +3,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "archive/keys/keys.h"
 #include "base/json_build.h"
 #include "engine/legal/legal_private.h"
 #include "engine/operation/steer.h"
@@ -200,6 +201,14 @@ enum dr_code legal_list_archived(struct dr_queue *q, const char *url, struct dr_
     return dr_each_op_of(q, DR_OPS_KEPT, note_archive, &(struct archives){q, url, out}, err);
 }
 
+/* An erasure must become final in time, and has few items, so each of them is tried. A condition
+ * that reads other rows may have lost those to the erasure, and then selects too little. */
+static bool can_try_items(const struct dr_op *op, const struct dr_legal_hold *hold)
+{
+    return dr_uid_is_private(op->uid) &&
+           (hold->where == nullptr || strcasestr(hold->where, "select") == nullptr);
+}
+
 enum dr_code dr_legal_hold_guard_archive_except(struct dr_queue *q, const struct dr_op *op,
                                                 const json_t *ignored, struct dr_err *err)
 {
@@ -222,13 +231,19 @@ enum dr_code dr_legal_hold_guard_archive_except(struct dr_queue *q, const struct
         summary = nullptr;
     }
     DR_TRY(holds.first == nullptr ? DR_OK : dr_conflicts_read_held(q, op, &awaited, err));
+    bool is_free = false;
     for (const struct dr_legal_hold *hold = holds.first; hold != nullptr; hold = hold->next) {
         const size_t name_bytes = strcspn(hold->name, "/");
         if (json_object_getn(ignored, hold->name, name_bytes) != nullptr) {
             continue;
         }
         const bool is_awaited = json_object_getn(awaited, hold->name, name_bytes) != nullptr;
-        if (is_awaited || may_contain(summary, hold)) {
+        bool is_suspect = may_contain(summary, hold);
+        if (is_suspect && can_try_items(op, hold)) {
+            is_free = is_free || legal_is_archive_free(q, op);
+            is_suspect = !is_free;
+        }
+        if (is_awaited || is_suspect) {
             return dr_fail(
                 err, DR_REFUSED,
                 "the archive of operation %lld may contain items under legal hold %s, and "

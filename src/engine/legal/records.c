@@ -1,13 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Adds, releases and lists legal holds. Any thread. */
+/* Adds and lists legal holds. Any thread. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/backoff.h"
+#include "base/fault.h"
 #include "base/file.h"
 #include "base/json_build.h"
+#include "base/named.h"
 #include "base/url.h"
 #include "base/words.h"
+#include "data/decision.h"
 #include "data/warning.h"
 #include "engine/legal/legal_private.h"
 #include "engine/operation/logins.h"
@@ -18,6 +21,7 @@
 
 constexpr int NAME_BYTES_MAX = 100;
 constexpr int REASON_BYTES_MAX = 4000;
+constexpr int DECISIONS_MAX = 16;
 constexpr int NAMES_MAX = 1000000;
 constexpr size_t WHEN_BYTES = 40;
 constexpr int LINE_BYTES = 512;
@@ -32,6 +36,8 @@ static const struct {
                  {"filter", JSON_OBJECT},   {"match", JSON_ARRAY},       {"prefixes", JSON_ARRAY},
                  {"keys", JSON_ARRAY},      {"with_children", JSON_TRUE}};
 constexpr int SELECTING_COUNT = sizeof selecting / sizeof selecting[0];
+
+#define UNMARKED "unmarked-hold" /* a decision */
 
 static const char person_text[] = "the places of one person";
 
@@ -109,8 +115,7 @@ static void take_record(void *arg, const struct dr_legal_row *row)
                        "release_reason", row->release_reason[0] ? row->release_reason : nullptr));
 }
 
-/* Holds can be listed, stored and released while their copies are out of reach. */
-static void try_compare(struct dr_queue *q)
+void legal_try_compare(struct dr_queue *q)
 {
     const enum dr_code ignored = dr_legal_hold_version(q, &(int64_t){}, nullptr);
     (void)ignored;
@@ -119,7 +124,7 @@ static void try_compare(struct dr_queue *q)
 enum dr_code dr_legal_hold_list(struct dr_queue *q, bool with_released, json_t **out,
                                 struct dr_err *err)
 {
-    try_compare(q);
+    legal_try_compare(q);
     *out = json_array();
     enum dr_code rc = dr_queue_legal_holds(q, with_released, take_record, out, err);
     if (rc != DR_OK) {
@@ -129,9 +134,8 @@ enum dr_code dr_legal_hold_list(struct dr_queue *q, bool with_released, json_t *
     return rc == DR_OK && *out == nullptr ? dr_fail_text(err) : rc;
 }
 
-/* The newest record of that name. */
-static enum dr_code find_record(struct dr_queue *q, const char *name, json_t **out,
-                                struct dr_err *err)
+enum dr_code legal_find_record(struct dr_queue *q, const char *name, json_t **out,
+                               struct dr_err *err)
 {
     DR_AUTO(json) json_t *list = nullptr;
     *out = nullptr;
@@ -143,7 +147,7 @@ static enum dr_code find_record(struct dr_queue *q, const char *name, json_t **o
     return *out == nullptr ? dr_fail(err, DR_NOT_FOUND, "no legal hold %s", name) : DR_OK;
 }
 
-static enum dr_code check_reason(const char *reason, struct dr_err *err)
+enum dr_code legal_check_reason(const char *reason, struct dr_err *err)
 {
     DR_AUTO(json) json_t *text = json_string(reason);
     const bool is_good = text != nullptr && reason[strspn(reason, " \t\r\n")] != '\0' &&
@@ -151,23 +155,6 @@ static enum dr_code check_reason(const char *reason, struct dr_err *err)
     return is_good ? DR_OK
                    : dr_fail(err, DR_INPUT, "reason: expected a text of 1 to %d bytes in UTF-8",
                              REASON_BYTES_MAX);
-}
-
-enum dr_code dr_legal_hold_release(struct dr_queue *q, const char *name, const char *reason,
-                                   const char *by, json_t **out, struct dr_err *err)
-{
-    const struct dr_legal_row row = {
-        .name = name, .released_by = by, .release_reason = reason != nullptr ? reason : ""};
-    DR_AUTO(free)
-    char *line = dr_asprintf("released legal hold %s%s%s", name, reason != nullptr ? ": " : "",
-                             row.release_reason);
-    *out = nullptr;
-    if (reason != nullptr) {
-        DR_TRY(check_reason(reason, err));
-    }
-    try_compare(q);
-    DR_TRY(dr_queue_release_legal_hold(q, &row, line, err));
-    return find_record(q, name, out, err);
 }
 
 /* ---- a new hold ---- */
@@ -178,6 +165,8 @@ struct addition {
     json_t *earlier;      /* the selections of the active rows with its name */
     bool is_extension;    /* it only adds to the indirect places of an active hold */
     bool is_person_missing;
+    bool has_default_family; /* the request did not say "with_children" */
+    json_t *places;          /* to mark; see legal_marks_note. NULL for an extension */
     const char *url, *map;
     char shown_url[DR_URL_BYTES];
     struct dr_store_identity identity;
@@ -261,6 +250,17 @@ static enum dr_code read_query(json_t *request, struct dr_err *err)
     return dr_json_set(request, "filter", query, err);
 }
 
+/* A held order is of little use as evidence without its lines and its customer. */
+static enum dr_code add_family(struct addition *a, struct dr_err *err)
+{
+    const char *keys = legal_rules(dr_json_get_text(a->request, "store"))->keys;
+    a->has_default_family = json_object_get(a->request, "with_children") == nullptr &&
+                            json_object_get(a->request, "table") != nullptr &&
+                            dr_is_listed("with_children", dr_or_empty(keys));
+    return a->has_default_family ? dr_json_set(a->request, "with_children", json_true(), err)
+                                 : DR_OK;
+}
+
 static enum dr_code read_request(struct addition *a, struct dr_err *err)
 {
     static const char letters[] =
@@ -271,12 +271,14 @@ static enum dr_code read_request(struct addition *a, struct dr_err *err)
     DR_TRY(rename_key(a->request, "index", "table", err));
     DR_TRY(rename_key(a->request, "query", "filter", err));
     DR_TRY(read_query(a->request, err));
+    DR_TRY(add_family(a, err));
     dr_jr_init(&jr, a->request, "legal hold", err);
     if (dr_jr_any(&jr, "person", false, &a->person)) {
         (void)dr_jr_string(&jr, "map", false, &a->map);
     } else {
         (void)dr_jr_string(&jr, "store", true, &a->url);
     }
+    (void)dr_jr_array(&jr, "accept", false, DECISIONS_MAX, &(const json_t *){});
     if (jr.rc != DR_OK || !dr_jr_string(&jr, "name", true, &a->row.name) ||
         !dr_jr_string(&jr, "reason", true, &a->row.reason)) {
         return jr.rc;
@@ -289,7 +291,7 @@ static enum dr_code read_request(struct addition *a, struct dr_err *err)
                        "case-2024-17",
                        NAME_BYTES_MAX);
     }
-    DR_TRY(check_reason(a->row.reason, err));
+    DR_TRY(legal_check_reason(a->row.reason, err));
     return a->person != nullptr ? dr_jr_finish(&jr) : read_selection(&jr, a->selection, err);
 }
 
@@ -303,6 +305,7 @@ static enum dr_code examine_store(struct dr_queue *q, struct dr_store *store, st
     DR_TRY(dr_store_examine_legal(store, a->selection, &archived, &a->count, err));
     DR_TRY(dr_store_identify(store, nullptr, &a->identity, err));
     dr_identity_drop_changing(a->identity.database);
+    legal_marks_note(a->places, a->url, a->selection);
     return DR_OK;
 }
 
@@ -332,7 +335,7 @@ static enum dr_code add_part(struct dr_queue *q, struct addition *a, const char 
 {
     json_t *parts = json_object_get(a->selection, "parts");
     json_int_t number = (json_int_t)json_array_size(parts) + 1;
-    struct addition p = {.url = url};
+    struct addition p = {.url = url, .places = a->places};
     (void)dr_url_redact(url, p.shown_url, sizeof p.shown_url);
     if (json_object_get(asked, "keys") != nullptr) {
         DR_TRY(dr_json_set(asked, "keys", sorted_names(json_object_get(asked, "keys")), err));
@@ -343,6 +346,9 @@ static enum dr_code add_part(struct dr_queue *q, struct addition *a, const char 
             const json_t *part = json_array_get(old, k);
             if (json_equal(json_object_get(part, "asked"), asked) &&
                 dr_json_has_text(part, "store", p.shown_url)) {
+                DR_AUTO(json)
+                json_t *known = json_loads(dr_json_get_string(part, "selection"), 0, nullptr);
+                legal_marks_note(a->places, url, known);
                 a->count.items += dr_json_get_count(part, "items");
                 return DR_OK;
             }
@@ -419,7 +425,14 @@ static enum dr_code examine_person(struct dr_queue *q, struct addition *a, struc
     return DR_OK;
 }
 
-/* After DR_EXISTS: DR_OK if the active hold is this very one. */
+static enum dr_code fail_taken(const struct addition *a, struct dr_err *err)
+{
+    return dr_fail(err, DR_EXISTS,
+                   "legal hold %s exists already, and holds something else; choose another name",
+                   a->row.name);
+}
+
+/* DR_OK if the active hold of that name is this very one. */
 static enum dr_code check_repeat(struct dr_queue *q, const struct addition *a, struct dr_err *err)
 {
     DR_AUTO(holds) struct dr_legal_holds holds = {};
@@ -430,15 +443,13 @@ static enum dr_code check_repeat(struct dr_queue *q, const struct addition *a, s
          hold = hold->next) {
         DR_AUTO(json) json_t *stored = dr_legal_hold_json(hold);
         DR_AUTO(json) json_t *other = written_part(stored);
+        if (a->has_default_family) { /* older releases had another default */
+            dr_json_put(&other, "with_children", json_true());
+        }
         is_same = strcmp(hold->name, a->row.name) == 0 && json_equal(own, other) &&
                   (hold->is_certain || hold->is_sharded);
     }
-    return rc != DR_OK || is_same
-               ? rc
-               : dr_fail(err, DR_EXISTS,
-                         "legal hold %s exists already, and holds something else; choose another "
-                         "name",
-                         a->row.name);
+    return rc != DR_OK || is_same ? rc : fail_taken(a, err);
 }
 
 static enum dr_code keep(struct dr_queue *q, struct addition *a, struct dr_err *err)
@@ -511,6 +522,7 @@ static void dr_auto_addition(struct addition *a)
 {
     json_decref(a->request);
     json_decref(a->earlier);
+    json_decref(a->places);
     json_decref(a->selection);
     json_decref(a->count.warnings);
 }
@@ -528,7 +540,7 @@ static enum dr_code copy_and_confirm(struct dr_queue *q, const struct addition *
         return dr_fail_from(err, copied, &why, "legal hold %s is stored, but has no copy: %s",
                             a->row.name, why.msg);
     }
-    const enum dr_code rc = find_record(q, a->row.name, &record, err);
+    const enum dr_code rc = legal_find_record(q, a->row.name, &record, err);
     if (rc != DR_OK && rc != DR_NOT_FOUND) {
         dr_wrap(err, "legal hold %s is stored, but not confirmed; add it again", a->row.name);
         return rc;
@@ -551,6 +563,74 @@ static enum dr_code copy_and_confirm(struct dr_queue *q, const struct addition *
     return *out == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
+static void take_first_time(void *arg, const struct dr_legal_row *row)
+{
+    struct dr_legal_row *first = arg;
+    if (first->added_at == 0 && strcmp(row->name, first->name) == 0) {
+        first->added_at = row->added_at;
+    }
+}
+
+static enum dr_code refuse_unmarked(const char *url, const struct dr_err *why, struct dr_err *err)
+{
+    char shown[DR_URL_BYTES];
+    return dr_fail_from(err, DR_REFUSED, why,
+                        "the hold cannot leave its mark in %s (%.300s), so a drover with another "
+                        "state would delete the held items; let this login write " DR_LEGAL_MARKS
+                        ", or give ‹accept› " UNMARKED,
+                        dr_named_show(url, shown, sizeof shown), why->msg);
+}
+
+static enum dr_code mark_places(struct dr_queue *q, struct addition *a,
+                                const struct dr_legal_row *first, struct dr_err *err)
+{
+    DR_JSON_MEMBERS (url, databases, a->places) {
+        struct dr_err why = {};
+        if (legal_marks_write(q, first, url, databases, &why) == DR_OK) {
+            continue;
+        }
+        if (!dr_decision_is_recorded(a->request, UNMARKED, nullptr)) {
+            return refuse_unmarked(url, &why, err);
+        }
+        DR_TRY(dr_json_add(
+            a->count.warnings,
+            json_sprintf("only this state knows of it, as it has no mark: %s", why.msg), err));
+    }
+    return DR_OK;
+}
+
+static void unmark_places(struct dr_queue *q, const struct addition *a)
+{
+    DR_JSON_MEMBERS (url, databases, a->places) {
+        const enum dr_code ignored = legal_marks_remove(
+            q, url, nullptr, &(struct legal_unmarking){.name = a->row.name}, nullptr);
+        (void)ignored; /* a job's refusal then names the command that removes it */
+    }
+}
+
+/* The marks come first, so that a refusal has stored nothing. They name the hold by the time of
+ * its first row. */
+static enum dr_code mark_and_keep(struct dr_queue *q, struct addition *a, struct dr_err *err)
+{
+    struct dr_legal_row first = {.name = a->row.name};
+    DR_TRY(dr_queue_legal_holds(q, false, take_first_time, &first, err));
+    const bool is_new = first.added_at == 0;
+    if (is_new) {
+        first.added_at = a->row.added_at = dr_queue_now(q);
+    } else if (a->person == nullptr) {
+        DR_TRY(check_repeat(q, a, err));
+    } else if (a->row.earlier == 0) {
+        return fail_taken(a, err);
+    }
+    const enum dr_code rc = mark_places(q, a, &first, err);
+    if (rc != DR_OK && is_new) {
+        unmark_places(q, a);
+    }
+    DR_TRY(rc);
+    dr_fault_point("legal.marked");
+    return keep(q, a, err);
+}
+
 enum dr_code dr_legal_hold_add(struct dr_queue *q, const json_t *request, const char *by,
                                json_t **out, struct dr_err *err)
 {
@@ -558,13 +638,14 @@ enum dr_code dr_legal_hold_add(struct dr_queue *q, const json_t *request, const 
     struct addition a = {.request = json_copy((json_t *)request),
                          .selection = json_object(),
                          .earlier = json_array(),
+                         .places = json_object(),
                          .count.warnings = json_array(),
                          .row.added_by = by};
     *out = nullptr;
     DR_TRY(a.request == nullptr ? dr_fail_text(err) : read_request(&a, err));
-    try_compare(q);
+    legal_try_compare(q);
     DR_TRY((a.person != nullptr ? examine_person : examine)(q, &a, err));
-    DR_TRY(keep(q, &a, err));
+    DR_TRY(mark_and_keep(q, &a, err));
     DR_TRY(await_batches(q, &a, err));
     return copy_and_confirm(q, &a, out, err);
 }

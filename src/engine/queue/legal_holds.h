@@ -13,7 +13,7 @@ struct dr_legal_row {
     const char *reason, *added_by;
     const char *released_by, *release_reason;
     uint64_t items;
-    dr_wall_ms added_at, released_at; /* set by the queue; 0: not yet */
+    dr_wall_ms added_at, released_at; /* the queue sets them where they are 0 */
     int64_t earlier; /* when it is added: the active rows of its name, which it extends */
 };
 

@@ -1,60 +1,29 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Keeps an erasure from taking held rows out of a cold tier.
- *
- * A hold is a condition for the database, and these rows have left it. So each row of the erased
- * people is sent there once more, as values. That happens only while a hold keeps their archive. */
+/* Keeps an erasure from taking held rows out of a cold tier. The rows of the erased people are
+ * tried against the holds only while one keeps their archive. */
 #include <inttypes.h>
 
+#include "base/words.h"
+#include "engine/legal/archived.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/stored.h"
 #include "engine/privacy/erasure/sieve.h"
 #include "engine/tier/tier_private.h"
-#include "sql/legal/legal.h"
 
 struct inquiry {
     struct dr_queue *queue;
     const struct dr_op *op;
     struct dr_rows *rows;
     struct dr_rows_sieve before, after; /* without the erasure, and with it */
-    /* From the first of its rows on. */
-    struct dr_store *store;
-    struct dr_sqldb *db;
-    struct dr_arena *arena;
-    const struct dr_archived_table *archived; /* the rest is about this one */
-    struct dr_sql_table *table;
-    struct dr_sql_legal legal;
+    struct dr_legal_inquiry holds;
 };
 
 static void dr_auto_inquiry(struct inquiry *n)
 {
-    dr_sql_table_destroy(n->table);
-    dr_arena_destroy(n->arena);
-    if (n->db != nullptr) {
-        dr_sqldb_close(n->db);
-    }
-    dr_store_close(n->store);
+    dr_legal_inquiry_fini(&n->holds);
     dr_rows_sieve_fini(&n->before);
     dr_rows_sieve_fini(&n->after);
     dr_rows_close(n->rows);
-}
-
-static enum dr_code read_holds(struct inquiry *n, const struct dr_archived_table *archived,
-                               struct dr_err *err)
-{
-    if (n->store == nullptr) {
-        DR_TRY(dr_store_open(n->op->store_url, &n->store, err));
-        DR_TRY(dr_legal_hold_apply_for(n->queue, n->op->store_url, true, n->store, err));
-        DR_TRY(dr_sqldb_open_any(n->op->store_url, &n->db, err));
-        n->arena = dr_arena_create(DR_ERR_BYTES);
-    }
-    dr_sql_table_destroy(n->table);
-    dr_arena_reset(n->arena);
-    n->table = nullptr;
-    n->archived = archived;
-    DR_TRY(dr_sql_table_read(n->db, archived->shape.schema, archived->shape.table,
-                             DR_SQL_FOR_GUARDS, &n->table, err));
-    return dr_sql_legal_read(n->db, dr_store_legal_holds(n->store), n->table, n->arena, &n->legal,
-                             err);
 }
 
 static enum dr_code is_rejected(const struct dr_rows_sieve *sieve,
@@ -73,14 +42,7 @@ static enum dr_code check_row(struct inquiry *n, const struct dr_archived_row *r
     if (!has_left) {
         DR_TRY(is_rejected(&n->after, row, &would_leave, err));
     }
-    if (!would_leave) {
-        return DR_OK;
-    }
-    if (n->archived != row->table) {
-        DR_TRY(read_holds(n, row->table, err));
-    }
-    return dr_sql_legal_holds_row(n->db, &n->legal, n->table, &row->table->shape, row->value,
-                                  is_held_out, err);
+    return would_leave ? dr_legal_inquire(&n->holds, row, is_held_out, err) : DR_OK;
 }
 
 static enum dr_code find_held_row(struct inquiry *n, const struct dr_erasure *e, bool *is_held_out,
@@ -101,7 +63,7 @@ static enum dr_code find_held_row(struct inquiry *n, const struct dr_erasure *e,
 enum dr_code tier_guard_held_rows(struct dr_queue *q, const struct dr_op *op,
                                   const struct dr_erasure *e, struct dr_err *err)
 {
-    DR_AUTO(inquiry) struct inquiry n = {.queue = q, .op = op};
+    DR_AUTO(inquiry) struct inquiry n = {.queue = q, .op = op, .holds = {.queue = q, .op = op}};
     bool is_held = false;
     const enum dr_code rc = dr_legal_hold_guard_archive(q, op, err);
     if (rc != DR_REFUSED) {
@@ -117,7 +79,7 @@ enum dr_code tier_guard_held_rows(struct dr_queue *q, const struct dr_op *op,
         return dr_fail(err, DR_REFUSED,
                        "erasure %" PRId64 " cannot become final yet: rows of the person that "
                        "operation %" PRId64 " has moved to a cold tier are under legal hold %s",
-                       e->op_id, op->id, n.legal.name != nullptr ? n.legal.name : "");
+                       e->op_id, op->id, dr_or_empty(n.holds.legal.name));
     }
     return DR_OK;
 }

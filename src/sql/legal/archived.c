@@ -5,16 +5,30 @@
 #include "sql/db/script.h"
 #include "sql/legal/legal.h"
 
-static const struct dr_value *value_of(const struct dr_sql_shape *shape,
-                                       const struct dr_value *value, const char *name)
+/* The archive of a change has only some columns. The others come from the row as it is today. */
+static void add_value(const struct dr_sql_table *t, const struct dr_sql_column *c,
+                      const struct dr_sql_shape *shape, const struct dr_value *value,
+                      struct dr_str *sql)
 {
-    static const struct dr_value null = {.type = DR_V_NULL};
     for (uint32_t i = 0; i < shape->column_count; i++) {
-        if (strcmp(shape->column[i].name, name) == 0) {
-            return &value[i];
+        if (strcmp(shape->column[i].name, c->name) == 0) {
+            dr_sql_table_add_literal(t, c, &value[i], sql);
+            return;
         }
     }
-    return &null;
+    dr_str_addf(sql, "(SELECT %s FROM %s WHERE %s", c->quoted, t->quoted,
+                shape->key.count > 0 ? "1 = 1" : "1 = 0");
+    for (uint32_t i = 0; i < shape->key.count; i++) {
+        const uint32_t at = shape->key.at[i];
+        const struct dr_sql_column *key = dr_sql_table_column(t, shape->column[at].name);
+        if (key == nullptr) {
+            dr_str_add(sql, " AND 1 = 0");
+            continue;
+        }
+        dr_str_addf(sql, " AND %s = ", key->quoted);
+        dr_sql_table_add_literal(t, key, &value[at], sql);
+    }
+    dr_str_addc(sql, ')');
 }
 
 enum dr_code dr_sql_legal_holds_row(struct dr_sqldb *db, const struct dr_sql_legal *l,
@@ -31,7 +45,7 @@ enum dr_code dr_sql_legal_holds_row(struct dr_sqldb *db, const struct dr_sql_leg
     for (const struct dr_sql_column *c = t->column; c < t->column + t->column_count; c++) {
         dr_str_add(&row, row.len > 0 ? ", " : "");
         dr_str_add(&row, x.is_pg ? "CAST(" : "");
-        dr_sql_table_add_literal(t, c, value_of(shape, value, c->name), &row);
+        add_value(t, c, shape, value, &row);
         if (x.is_pg) {
             dr_str_addf(&row, " AS %s)", c->type);
         }

@@ -22,6 +22,7 @@ struct descent {
     struct dr_sqldb *db;
     bool is_strict; /* a child that this login cannot read is a failure */
     bool is_later;  /* the hold has its children already */
+    const struct dr_legal_hold *hold;
     struct dr_arena *arena;
     struct dr_set names; /* of the nodes */
     struct node **node;
@@ -39,11 +40,7 @@ static void add_referring(const struct dr_sql_table *parent, const struct dr_sql
     dr_str_addf(out, ") IN (%sSELECT ", is_recursive ? "WITH RECURSIVE drover_tree AS (" : "");
     hold_add_names(out, k->parent_column, k->columns.count);
     dr_str_addf(out, " FROM %s WHERE (%s) IS NOT FALSE", parent->quoted, condition);
-    for (uint32_t i = 0; i < k->columns.count; i++) {
-        dr_str_add(out, " AND ");
-        dr_sql_quote_name(out, k->parent_column[i]);
-        dr_str_add(out, " IS NOT NULL");
-    }
+    hold_add_not_null(out, k->parent_column, k->columns.count);
     for (uint32_t i = 0; is_recursive && i < k->columns.count; i++) {
         dr_str_add(out, i == 0 ? " UNION SELECT " : ", ");
         dr_sql_quote_table(out, "drover_row", k->parent_column[i]);
@@ -56,11 +53,7 @@ static void add_referring(const struct dr_sql_table *parent, const struct dr_sql
         dr_sql_quote_table(out, "drover_tree", k->parent_column[i]);
     }
     dr_str_add(out, is_recursive ? ") SELECT * FROM drover_tree)" : ")");
-    for (uint32_t i = 0; i < k->columns.count; i++) {
-        dr_str_add(out, " AND ");
-        dr_sql_quote_name(out, k->child_column[i]);
-        dr_str_add(out, " IS NOT NULL");
-    }
+    hold_add_not_null(out, k->child_column, k->columns.count);
     dr_str_addc(out, ')');
 }
 
@@ -83,10 +76,10 @@ static enum dr_code widen(struct dr_legal_hold *to, const struct dr_legal_hold *
             add_referring(parent, k, given != nullptr ? given : "1 = 1", k->is_self, &text);
         }
         if (text.len > DR_SQL_EXPRESSION_BYTES_MAX) {
-            return dr_fail(
-                err, DR_INPUT,
-                "too many foreign keys lead to %s; hold the tables that matter one by one",
-                parent->name);
+            return dr_fail(err, DR_INPUT,
+                           "too many foreign keys lead to %s; hold the tables that matter one by "
+                           "one, with --without-children",
+                           parent->name);
         }
         *forms[i] = dr_arena_strdup(to->arena, text.data);
     }
@@ -143,6 +136,48 @@ static bool is_repeated(const struct dr_sql_table *t, const struct dr_sql_foreig
     return false;
 }
 
+static char *name_link(const struct dr_sql_foreign_key *k)
+{
+    const bool is_partition = k->root_table != nullptr;
+    return dr_asprintf("%s.%s.%s", is_partition ? k->root_schema : k->child_schema,
+                       is_partition ? k->root_table : k->child_table,
+                       k->columns.count > 0 ? k->child_column[0] : "");
+}
+
+static bool is_known_link(const struct dr_legal_hold *hold, const struct dr_sql_foreign_key *k)
+{
+    DR_AUTO(free) char *name = name_link(k);
+    for (size_t i = 0; i < hold->known_links.count; i++) {
+        if (strcmp(hold->known_links.text[i], name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void drop_known_links(const struct dr_legal_hold *hold, struct dr_sql_table *t)
+{
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < t->child_count; i++) {
+        if (!is_known_link(hold, &t->child[i])) {
+            t->child[kept++] = t->child[i];
+        }
+    }
+    t->child_count = kept;
+}
+
+enum dr_code hold_list_links(struct dr_sqldb *db, struct dr_legal_hold *hold, struct dr_err *err)
+{
+    DR_AUTO(sql_table) struct dr_sql_table *t = nullptr;
+    DR_TRY(dr_sql_table_read(db, hold->database, hold->table, DR_SQL_CHILDREN, &t, err));
+    hold->known_links.arena = hold->arena;
+    for (uint32_t i = 0; i < t->child_count; i++) {
+        DR_AUTO(free) char *name = name_link(&t->child[i]);
+        dr_legal_list_add(&hold->known_links, name);
+    }
+    return DR_OK;
+}
+
 /* Reads each table once. A reference that is only set to NULL does not make its row a part of the
  * held one, so it is held but its own children are not. */
 static enum dr_code descend(struct descent *d, struct node *n, struct dr_err *err)
@@ -157,6 +192,9 @@ static enum dr_code descend(struct descent *d, struct node *n, struct dr_err *er
         dr_sql_table_read(d->db, n->owned.database, n->owned.table, DR_SQL_CHILDREN, &t, err);
     /* Once the hold stands, a table that the server cannot describe counts as gone. */
     DR_TRY(rc == DR_INPUT && d->is_later ? DR_NOT_FOUND : rc);
+    if (rc == DR_OK && d->depth == 1) {
+        drop_known_links(d->hold, t);
+    }
     for (uint32_t i = 0; rc == DR_OK && i < t->child_count; i++) {
         const struct dr_sql_foreign_key *k = &t->child[i];
         struct node *child = child_of(d, k);
@@ -223,13 +261,14 @@ enum dr_code hold_find_children(struct dr_sqldb *db, struct dr_legal_hold *hold,
                                 struct dr_legal_hold **out, struct dr_err *err)
 {
     struct descent d = {.db = db,
-                        .is_strict = hold->with_children && !hold->has_children,
+                        .is_strict = !hold->has_children,
                         .is_later = hold->has_children,
+                        .hold = hold,
                         .arena = hold->arena,
                         .last = out};
     *out = nullptr;
     enum dr_code rc = descend(&d, node_of(&d, hold->database, hold->table), err);
-    if (rc == DR_OK && hold->with_children) {
+    if (rc == DR_OK) {
         rc = write_conditions(&d, hold, err);
     }
     while (d.count > 0) {

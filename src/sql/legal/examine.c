@@ -12,7 +12,6 @@
 constexpr int PINNED_ROWS_MAX = 100000;
 constexpr size_t PINNED_BYTES_MAX = 4 * 1024 * 1024;
 constexpr int SAMPLE_ROWS = 200;
-constexpr int NAMES_SHOWN_MAX = 20;
 
 struct examining {
     struct dr_sqldb *db;
@@ -123,7 +122,10 @@ enum dr_code dr_sql_legal_settle(struct dr_sqldb *db, const char *schema, const 
     }
     DR_AUTO(sql_table) struct dr_sql_table *t = nullptr;
     DR_TRY(dr_sql_table_describe(db, schema, table, &t, err));
-    return record_condition(&(struct examining){db, hold->arena, nullptr}, t, hold, err);
+    DR_TRY(record_condition(&(struct examining){db, hold->arena, nullptr}, t, hold, err));
+    hold->is_strict =
+        false; /* one shard cannot show what NULL means, so every job keeps such rows */
+    return DR_OK;
 }
 
 /* ---- keys ---- */
@@ -241,6 +243,32 @@ static bool is_reference(const struct dr_sql_table *t, const char *column)
     return false;
 }
 
+/* In a reference, NULL means nobody. Elsewhere it may mean unknown, and if the condition is NULL
+ * for some rows, they are held. Otherwise a NULL does not equal anything, for every job alike. */
+static enum dr_code decide_nulls(const struct examining *x, const struct dr_sql_table *t,
+                                 struct dr_legal_hold *hold, struct dr_err *err)
+{
+    bool has_unknowns = false;
+    for (const struct dr_sql_column *c = t->column; c < t->column + t->column_count; c++) {
+        has_unknowns |= c->is_nullable && dr_sql_has_name(hold_own_condition(hold), c->name) &&
+                        !is_reference(t, c->name);
+    }
+    struct dr_legal_count rows = {};
+    if (hold->is_strict && has_unknowns) {
+        DR_TRY(dr_sql_legal_count(x->db, hold->database, hold->table, hold, &rows, err));
+    }
+    const char **const forms[] = {&hold->own, &hold->held, &hold->moving};
+    for (size_t i = 0; hold->is_strict && rows.undecided == 0 && i < sizeof forms / sizeof *forms;
+         i++) {
+        DR_AUTO(str) struct dr_str strict = {};
+        if (*forms[i] != nullptr) {
+            *forms[i] = dr_arena_strdup(x->arena, hold_tighten(hold, *forms[i], &strict));
+        }
+    }
+    hold->is_strict = false;
+    return DR_OK;
+}
+
 /* The rows among which the condition can be NULL. That is any row if it reads JSON, or is NULL
  * for some already. */
 static void record_nulls(const struct dr_sql_table *t, struct dr_legal_hold *hold,
@@ -254,8 +282,6 @@ static void record_nulls(const struct dr_sql_table *t, struct dr_legal_hold *hol
         is_plain = is_plain && !(is_named && c->logical == DR_LOGICAL_JSON);
         if (is_named && c->is_nullable) {
             nulls = dr_arena_printf(hold->arena, "%s OR %s IS NULL", nulls, c->quoted);
-            /* In a reference, NULL means nobody. Elsewhere it may mean unknown. */
-            hold->is_strict &= undecided == 0 || is_reference(t, c->name);
         }
     }
     hold->nulls = is_plain ? nulls : nullptr;
@@ -303,14 +329,20 @@ static enum dr_code add_former_names(const struct examining *x, struct dr_legal_
     return rc;
 }
 
+static enum dr_code record_relative(const struct examining *x, const struct dr_legal_hold *hold,
+                                    struct dr_legal_hold *relative, struct dr_err *err)
+{
+    DR_AUTO(sql_table) struct dr_sql_table *t = nullptr;
+    DR_TRY(dr_sql_table_read(x->db, relative->database, relative->table, DR_SQL_STORAGE, &t, err));
+    record_table(t, relative);
+    relative->zone = hold->zone;
+    return record_rows(x, t, relative, err);
+}
+
 static enum dr_code record_child(const struct examining *x, struct dr_legal_hold *hold,
                                  struct dr_legal_hold *child, struct dr_err *err)
 {
-    DR_AUTO(sql_table) struct dr_sql_table *t = nullptr;
-    DR_TRY(dr_sql_table_read(x->db, child->database, child->table, DR_SQL_STORAGE, &t, err));
-    record_table(t, child);
-    child->zone = hold->zone;
-    DR_TRY(record_rows(x, t, child, err));
+    DR_TRY(record_relative(x, hold, child, err));
     dr_legal_list_add(&hold->archive_names, child->table);
     for (size_t i = 0; i < child->kin.count; i++) {
         dr_legal_list_add(&hold->archive_names, child->kin.text[i]);
@@ -318,39 +350,30 @@ static enum dr_code record_child(const struct examining *x, struct dr_legal_hold
     return add_former_names(x, hold, child, err);
 }
 
-static enum dr_code warn_of_children(const struct examining *x, const struct dr_legal_hold *child,
-                                     struct dr_err *err)
-{
-    size_t count = 0;
-    DR_AUTO(str) struct dr_str text = {};
-    dr_str_add(&text, "the rows that refer to held rows are not held, in ");
-    for (; child != nullptr; child = child->next_child) {
-        if (count++ < NAMES_SHOWN_MAX) {
-            dr_str_addf(&text, "%s%s.%s", count > 1 ? ", " : "", child->database, child->table);
-        }
-    }
-    if (count > NAMES_SHOWN_MAX) {
-        dr_str_addf(&text, " and %zu more tables", count - NAMES_SHOWN_MAX);
-    }
-    dr_str_add(&text, "; --with-children holds them too");
-    return count == 0 ? DR_OK : dr_json_add(x->count->warnings, json_string(text.data), err);
-}
-
+/* A parent that a held row refers to is in no archive, so the hold keeps none for it. */
 static enum dr_code record_family(const struct examining *x, const struct dr_sql_table *t,
                                   struct dr_legal_hold *hold, struct dr_err *err)
 {
-    hold->archive_names.arena = hold->arena;
-    DR_TRY(record_rows(x, t, hold, err));
-    DR_TRY(add_former_names(x, hold, hold, err));
-    if (!hold->with_children) {
-        return warn_of_children(x, hold->next_child, err);
+    struct dr_legal_hold **last = &hold->next_child;
+    DR_TRY(hold_find_children(x->db, hold, last, err));
+    for (; *last != nullptr; last = &(*last)->next_child) {
+        DR_TRY(record_child(x, hold, *last, err));
     }
-    for (struct dr_legal_hold *child = hold->next_child; child != nullptr;
-         child = child->next_child) {
-        DR_TRY(record_child(x, hold, child, err));
+    DR_TRY(hold_find_parents(x->db, t, hold, last, err));
+    for (; *last != nullptr; last = &(*last)->next_child) {
+        DR_TRY(record_relative(x, hold, *last, err));
     }
     hold->has_children = true;
     return DR_OK;
+}
+
+/* The map has decided about today's links to a person's rows. Later ones are followed. */
+static enum dr_code record_links(const struct examining *x, struct dr_legal_hold *hold,
+                                 struct dr_err *err)
+{
+    hold->held = dr_arena_printf(x->arena, "((%s) IS NOT FALSE)", hold->own);
+    hold->with_children = hold->has_children = true;
+    return hold_list_links(x->db, hold, err);
 }
 
 /* A table with a dot in its name wins over "schema.table". */
@@ -381,9 +404,21 @@ static enum dr_code examine_table(const struct examining *x, const struct dr_sql
                        t->name, t->shard_of);
     }
     record_table(t, hold);
+    const bool is_of_person = hold->own != nullptr;
+    hold->archive_names.arena = hold->arena;
     DR_TRY(record_condition(x, t, hold, err));
-    DR_TRY(hold_find_children(x->db, hold, &hold->next_child, err));
-    return record_family(x, t, hold, err);
+    DR_TRY(decide_nulls(x, t, hold, err));
+    if (is_of_person) {
+        DR_TRY(record_links(x, hold, err));
+    } else if (hold->with_children) {
+        const enum dr_code rc = record_family(x, t, hold, err);
+        if (rc == DR_DENIED) {
+            dr_wrap(err, "a hold keeps related rows too, unless you give --without-children");
+        }
+        DR_TRY(rc);
+    }
+    DR_TRY(record_rows(x, t, hold, err));
+    return add_former_names(x, hold, hold, err);
 }
 
 static enum dr_code examine_schema(const struct examining *x, const char *schema,

@@ -65,3 +65,7 @@ DR_MUST enum dr_code dr_sql_legal_recount(struct dr_sqldb *db, const struct dr_l
 DR_MUST enum dr_code dr_sql_legal_find(struct dr_sqldb *db, const struct dr_legal_holds *holds,
                                        const char *schema, const char *table, const char **name_out,
                                        struct dr_err *err);
+DR_MUST enum dr_code dr_sql_legal_read_marks(struct dr_sqldb *db, json_t *texts,
+                                             struct dr_err *err);
+DR_MUST enum dr_code dr_sql_legal_write_mark(struct dr_sqldb *db, const struct dr_legal_mark *mark,
+                                             struct dr_err *err);

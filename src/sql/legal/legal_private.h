@@ -21,6 +21,7 @@ struct dr_value hold_parameter(const char *text); /* NULL becomes "" */
 enum dr_code hold_take_name(void *arg, const struct dr_value *v, uint32_t count,
                             struct dr_err *err);
 void hold_add_names(struct dr_str *sql, const char *const *name, uint32_t count);
+void hold_add_not_null(struct dr_str *sql, const char *const *name, uint32_t count); /* with AND */
 /* Runs `sql` with the settings of `hold`, which may be NULL, and releases it. Without `row`, the
  * first column of each row is added to the uint64_t at `arg`. */
 enum dr_code hold_ask(struct dr_sqldb *db, const struct dr_legal_hold *hold, struct dr_str *sql,
@@ -61,11 +62,20 @@ enum dr_code hold_looks_up(struct dr_sqldb *db, const char *condition, const str
 /* ---- children.c ---- */
 
 /* Follows the foreign keys that lead to a hold's table. *out is a chain of the dependent tables in
- * the hold's arena. With `with_children` they have `own` and `held`, and those of the hold are
- * widened if its table refers to itself. */
+ * the hold's arena, with `own` and `held`. Those of the hold are widened if its table refers to
+ * itself. The hold's `known_links` are not followed. */
 enum dr_code hold_find_children(struct dr_sqldb *db, struct dr_legal_hold *hold,
                                 struct dr_legal_hold **out, struct dr_err *err);
 /* Brings the end of the hold's chain up to date: the children that it has got since it was added.
  */
 enum dr_code hold_refresh_children(struct dr_sqldb *db, struct dr_legal_hold *hold,
                                    struct dr_err *err);
+/* Sets hold->known_links to the foreign keys that lead to its table today. */
+enum dr_code hold_list_links(struct dr_sqldb *db, struct dr_legal_hold *hold, struct dr_err *err);
+
+/* ---- parents.c ---- */
+
+/* As hold_find_children, for the tables that the held rows of `t` refer to. */
+enum dr_code hold_find_parents(struct dr_sqldb *db, const struct dr_sql_table *t,
+                               const struct dr_legal_hold *hold, struct dr_legal_hold **out,
+                               struct dr_err *err);

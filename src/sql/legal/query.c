@@ -27,6 +27,15 @@ void hold_add_names(struct dr_str *sql, const char *const *name, uint32_t count)
     }
 }
 
+void hold_add_not_null(struct dr_str *sql, const char *const *name, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        dr_str_add(sql, " AND ");
+        dr_sql_quote_name(sql, name[i]);
+        dr_str_add(sql, " IS NOT NULL");
+    }
+}
+
 static enum dr_code add_number(void *arg, const struct dr_value *v, uint32_t count,
                                struct dr_err *err)
 {
@@ -187,7 +196,7 @@ enum dr_code hold_find_sampled(struct dr_sqldb *db, const struct dr_legal_hold *
               "GLOB 'sqlite_*'",
         &param, 1, hold_take_name, &all, err));
     for (size_t i = 0; i < all.count; i++) {
-        uint64_t found = hold->sample == nullptr;
+        uint64_t found = hold->sample == nullptr && strcmp(all.text[i], DR_LEGAL_MARKS) != 0;
         if (hold->sample != nullptr && !was_copy(hold, schema, all.text[i])) {
             DR_TRY(count_where(db, hold, schema, all.text[i], hold->sample, &found, err));
         }

@@ -102,3 +102,18 @@ DR_MUST enum dr_code mongodb_newest_open(struct mongodb_store *s, const struct d
 DR_MUST enum dr_code mongodb_newest_keeps(struct mongodb_store *s, struct mongodb_newest *n,
                                           const bson_t *doc, bool *is_kept_out, struct dr_err *err);
 void mongodb_newest_destroy(struct mongodb_newest *n);
+
+/* --- marks.c: as in struct dr_legal_ops ------------------------------------------------------- */
+enum dr_code mongodb_legal_read_marks(void *impl, const char *database, json_t *texts,
+                                      struct dr_err *err);
+enum dr_code mongodb_legal_write_mark(void *impl, const struct dr_legal_mark *mark,
+                                      struct dr_err *err);
+
+/* --- fields.c --------------------------------------------------------------------------------- */
+/* Sets hold->columns, for a new hold on one collection. */
+DR_MUST enum dr_code mongodb_legal_record_fields(struct mongodb_store *s,
+                                                 struct dr_legal_hold *hold, struct dr_err *err);
+/* DR_REFUSED if the collection has documents, but none with one of those fields. */
+DR_MUST enum dr_code mongodb_legal_check_fields(struct mongodb_store *s,
+                                                const struct dr_legal_hold *hold,
+                                                const char *collection, struct dr_err *err);

@@ -174,11 +174,14 @@ static void add_query(struct target *t, const bson_t *query)
     (void)bson_append_document(&t->held, key, -1, query);
 }
 
+static bool is_on_target(const struct target *t, const struct dr_legal_hold *hold)
+{
+    return dr_legal_names(hold, t->database, t->name) || dr_is_same_text(hold->oid, t->entry.uuid);
+}
+
 static enum dr_code add_hold(struct target *t, const struct dr_legal_hold *hold, struct dr_err *err)
 {
-    const char *uuid = hold->oid;
-    const bool is_direct = dr_legal_names(hold, t->database, t->name) ||
-                           (uuid != nullptr && strcmp(uuid, t->entry.uuid) == 0);
+    const bool is_direct = is_on_target(t, hold);
     const bool is_file = t->files[0] != '\0' &&
                          dr_legal_names(hold, t->database, t->files + strlen(t->database) + 1);
     struct mongodb_legal_entry own = {};
@@ -277,11 +280,25 @@ enum dr_code mongodb_legal_query(struct mongodb_store *s, const struct dr_legal_
     return rc;
 }
 
+static enum dr_code check_fields(const struct target *t, struct dr_err *err)
+{
+    for (const struct dr_legal_hold *hold = t->s->holds->first; hold != nullptr;
+         hold = hold->next) {
+        if (hold->is_certain && is_on_target(t, hold)) {
+            DR_TRY(mongodb_legal_check_fields(t->s, hold, t->name, err));
+        }
+    }
+    return DR_OK;
+}
+
 enum dr_code mongodb_legal_survey(struct mongodb_store *s, const bson_t *query,
                                   struct dr_collection *c, struct dr_err *err)
 {
     struct target t;
     enum dr_code rc = find_holds(s, s->coll.ns, &t, err);
+    if (rc == DR_OK && !bson_empty(&t.held)) {
+        rc = check_fields(&t, err);
+    }
     if (rc == DR_OK && !bson_empty(&t.held)) {
         DR_AUTO(bson) bson_t *held = join(query, "$or", &t.held);
         rc = mongodb_legal_count(s, t.database, t.name, held, nullptr, &c->rows_held, err);

@@ -91,7 +91,7 @@ static enum dr_code count_hold(void *impl, const struct dr_legal_hold *hold,
     while (rc == DR_OK && mongoc_cursor_next(cursor, &listed)) {
         const struct mongodb_legal_entry e = mongodb_legal_entry_of(listed);
         const char *name = mongodb_text(listed, "name");
-        if (!e.is_view && !dr_starts_with(name, "system.") &&
+        if (!e.is_view && !dr_starts_with(name, "system.") && strcmp(name, DR_LEGAL_MARKS) != 0 &&
             (table == nullptr || strcmp(table, name) == 0 ||
              (uuid != nullptr && strcmp(uuid, e.uuid) == 0))) {
             is_found = true;
@@ -174,6 +174,7 @@ static enum dr_code examine_collection(struct mongodb_store *s, struct dr_legal_
     DR_TRY(mongodb_legal_query_of(hold, &query, err));
     DR_TRY(mongodb_legal_check_collation(s, &e, query, DR_INPUT, err));
     DR_TRY(find_kin(s, hold, err));
+    DR_TRY(mongodb_legal_record_fields(s, hold, err));
     return count_collection(s, hold, name, &e, out, err);
 }
 
@@ -210,4 +211,8 @@ static void use(void *impl, struct dr_legal_holds *holds)
     }
 }
 
-const struct dr_legal_ops mongodb_legal_ops = {.examine = examine, .count = count_hold, .use = use};
+const struct dr_legal_ops mongodb_legal_ops = {.examine = examine,
+                                               .count = count_hold,
+                                               .use = use,
+                                               .read_marks = mongodb_legal_read_marks,
+                                               .write_mark = mongodb_legal_write_mark};

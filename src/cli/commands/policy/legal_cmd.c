@@ -30,10 +30,11 @@ static struct dr_option add_options[] = {
     {"index", "NAME", ": the indices, aliases, data streams or patterns", DR_OPT_TEXT,
      .key = "index"},
     {"query", "QUERY", ": the documents that match, as in a purge", DR_OPT_QUERY, .key = "query"},
-    {"where", "EXPRESSION", "SQL: the rows for which this is true or NULL", DR_OPT_TEXT,
-     .key = "where"},
-    {"with-children", nullptr, "SQL: also the rows that refer to those, on any level", DR_OPT_FLAG,
-     .key = "with_children"},
+    {"where", "EXPRESSION", "SQL: the rows for which this is true", DR_OPT_TEXT, .key = "where"},
+    {"with-children", nullptr, "SQL: also the rows that refer to those, on any level (default)",
+     DR_OPT_FLAG, .key = "with_children"},
+    {"without-children", nullptr,
+     "SQL: only those rows, and neither their children nor their parents", .type = DR_OPT_FLAG},
     {"filter", "QUERY", ": the documents or points that match", DR_OPT_QUERY, .key = "filter"},
     {"match", "PATTERN", ": the keys that match, such as 'user:42:*'; may be repeated", DR_OPT_TEXT,
      .key = "match", .is_many = true},
@@ -41,6 +42,8 @@ static struct dr_option add_options[] = {
      .key = "prefixes", .is_many = true},
     {"key", "KEY", ": the key or object with this name; may be repeated", DR_OPT_TEXT,
      .key = "keys", .is_many = true},
+    {"accept", "NAME", "record a decision that a refusal has asked for; may be repeated",
+     DR_OPT_TEXT, .key = "accept", .is_many = true},
     {},
 };
 const struct dr_option dr_cli_legal_list_options[] = {
@@ -49,6 +52,9 @@ const struct dr_option dr_cli_legal_list_options[] = {
 };
 const struct dr_option dr_cli_legal_release_options[] = {
     {"note", "TEXT", "why the hold ends, for the record", .type = DR_OPT_TEXT},
+    {"url", "URL",
+     "remove the hold's mark from this store, even if another installation has left it",
+     DR_OPT_TEXT, .is_url = true},
     {},
 };
 
@@ -84,6 +90,9 @@ static enum dr_code check_address(struct dr_cli *c, const char *url, struct dr_e
         return dr_fail(err, DR_USAGE,
                        "with --url, choose rows by --where; to hold a person, leave out --url");
     }
+    if (dr_args_has(c->args, "with-children") && dr_args_has(c->args, "without-children")) {
+        return dr_fail(err, DR_USAGE, "give either --with-children or --without-children");
+    }
     if (c->served != nullptr && dr_url_is_relative(url)) {
         return dr_fail(err, DR_USAGE, "with a daemon, --url needs an absolute path on its machine");
     }
@@ -116,7 +125,7 @@ static enum dr_code open_state(struct dr_cli *c, struct dr_err *err)
     DR_TRY(dr_cli_queue(c, false, err));
     if (is_new) {
         dr_cli_warn("this command has created the state in %s; jobs with another --data "
-                    "or --state do not obey its holds",
+                    "or --state are refused on the held tables",
                     dr_queue_location(c->queue));
     }
     return DR_OK;
@@ -131,6 +140,9 @@ enum dr_code dr_cli_legal_add(struct dr_cli *c, int *exit_out, struct dr_err *er
     }
     DR_TRY(check_address(c, dr_args_text(c->args, "url", nullptr), err));
     DR_TRY(dr_cli_add_options(c, request, err));
+    if (dr_args_has(c->args, "without-children")) {
+        DR_TRY(dr_json_set(request, "with_children", json_false(), err));
+    }
     if (c->word_count > 1) {
         DR_AUTO(json) json_t *words = nullptr, *person = nullptr;
         DR_TRY(dr_cli_take_words(c, &words, err));
@@ -216,9 +228,13 @@ enum dr_code dr_cli_legal_list(struct dr_cli *c, int *exit_out, struct dr_err *e
 enum dr_code dr_cli_legal_release(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     DR_AUTO(json) json_t *record = nullptr;
-    DR_TRY(dr_cli_queue(c, true, err));
-    DR_TRY(dr_legal_hold_release(c->queue, c->word[0], dr_args_text(c->args, "note", nullptr),
-                                 c->who, &record, err));
+    const struct dr_legal_release release = {.name = c->word[0],
+                                             .by = c->who,
+                                             .reason = dr_args_text(c->args, "note", nullptr),
+                                             .url = dr_args_text(c->args, "url", nullptr)};
+    DR_TRY(dr_cli_queue(c, release.url == nullptr, err));
+    c->error_source = release.url != nullptr ? DR_AT_STORE : c->error_source;
+    DR_TRY(dr_legal_hold_release(c->queue, &release, &record, err));
     dr_erasure_remind(c->queue, record);
     put_warnings(record);
     if (c->is_json) {

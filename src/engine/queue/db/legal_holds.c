@@ -37,8 +37,8 @@ static enum dr_code run_add(struct dr_queue *q, struct queue_job *job, struct dr
     const struct dr_legal_row *r = w->row;
     uint64_t changed = 0;
     DR_TRY(dr_q_change(&q->w, &changed, err, sql, "sssssisii", r->name, r->store_url, r->identity,
-                       r->selection, r->reason, (int64_t)r->items, r->added_by, dr_queue_now(q),
-                       r->earlier));
+                       r->selection, r->reason, (int64_t)r->items, r->added_by,
+                       r->added_at != 0 ? r->added_at : dr_queue_now(q), r->earlier));
     if (changed == 0) {
         return dr_fail(err, DR_EXISTS, "legal hold %s exists already", r->name);
     }
