@@ -48,6 +48,12 @@ struct dr_grant dr_tokens_find(const struct dr_tokens *t, const char *token, cha
 bool dr_token_is(const char *expected, const char *given);
 const char *dr_role_name(enum dr_api_role role);
 
+/* --- literals.c --- */
+/* Before the handler runs. dr_literals_record(0) ends it. */
+void dr_call_record_literals(const struct dr_call *c);
+/* Replaces c->reply with one that lacks what was recorded. */
+void dr_call_hide_literals(struct dr_call *c);
+
 /* --- listen.c ------------------------------------------------------------------------------------
  */
 /* DR_INPUT when `where`, the value of `option`, is not an address. DR_REFUSED if a network would

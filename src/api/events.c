@@ -8,6 +8,7 @@
 #include "base/backoff.h"
 #include "base/json_build.h"
 #include "base/mem.h"
+#include "data/literals.h"
 #include "engine/operation/selection.h"
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
@@ -154,7 +155,8 @@ static json_t *live_json(struct stream *s, const struct dr_op *op)
 /* A list of many keys would be sent again with every event. */
 static json_t *short_selection(struct dr_queue *q, const struct dr_op *op)
 {
-    DR_AUTO(json) json_t *shown = dr_selection_json(q, op);
+    DR_AUTO(json) json_t *whole = dr_selection_json(q, op);
+    DR_AUTO(json) json_t *shown = dr_literals_hide(dr_literals_recorded(), whole);
     const size_t bytes = json_dumpb(shown, nullptr, 0, JSON_COMPACT);
     return bytes <= SELECTION_BYTES_MAX ? dr_json_share(shown, "selection") : json_null();
 }
@@ -317,7 +319,10 @@ static enum dr_code next_event(struct stream *s, struct dr_err *err)
     DR_AUTO(json) json_t *state = nullptr;
     json_decref(s->working);
     s->working = nullptr;
-    DR_TRY(s->op_id != 0 ? read_one(s, &state, err) : read_list(s, &state, err));
+    dr_call_record_literals(s->call);
+    const enum dr_code rc = s->op_id != 0 ? read_one(s, &state, err) : read_list(s, &state, err);
+    dr_literals_record(0);
+    DR_TRY(rc);
     char *text =
         state != nullptr ? json_dumps(state, JSON_COMPACT | JSON_REAL_PRECISION(4)) : nullptr;
     if (text == nullptr) {

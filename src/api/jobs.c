@@ -7,6 +7,7 @@
 #include "api/api_private.h"
 #include "base/json_build.h"
 #include "base/mem.h"
+#include "base/words.h"
 #include "engine/job/refusals.h"
 #include "engine/job/sample.h"
 #include "engine/job/supersede.h"
@@ -371,10 +372,24 @@ static enum dr_code read_form(const struct dr_call *c, const struct dr_kind *kin
         return dr_fail(err, DR_INPUT, "the id in the path is not valid UTF-8");
     }
     *out = json_pack("{s:s, s:[o]}", "kind", kind->name, route->id_key, id);
-    if (*out == nullptr || c->json == nullptr) {
-        return *out == nullptr ? dr_fail_text(err) : DR_OK;
+    if (*out == nullptr) {
+        return dr_fail_text(err);
+    }
+    const bool is_other = dr_is_same_text(c->route->info.name, route->other_name);
+    if (!is_other && json_object_size(c->json) == 0 &&
+        (c->json == nullptr || json_is_object(c->json))) {
+        return dr_fail(err, DR_INPUT,
+                       "body: it selects nothing; to delete everything, send {\"all\": true}");
+    }
+    DR_TRY(is_other ? dr_json_set(*out, route->other_flag, json_true(), err) : DR_OK);
+    if (c->json == nullptr) {
+        return DR_OK;
     }
     dr_jr_init(&r, c->json, "body", err);
+    if (dr_jr_any(&r, "all", false, &value) &&
+        (!json_is_true(value) || json_object_size(c->json) > 1)) {
+        return dr_fail(err, DR_INPUT, "body.all: must be true, and the only key");
+    }
     for (const char *const *key = route->body_keys; *key != nullptr; key++) {
         if (dr_jr_any(&r, *key, false, &value)) {
             (void)json_object_set(*out, *key, (json_t *)value);

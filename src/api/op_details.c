@@ -95,6 +95,7 @@ enum dr_code dr_api_op_certificate(struct dr_call *c, struct dr_err *err)
         return dr_fail(err, DR_NOT_FOUND, "operation %lld has no certificate", (long long)c->op_id);
     }
     if (is_html) {
+        dr_call_hide_literals(c);
         dr_certificate_page(c->reply, &c->text);
         dr_call_answer_html(c);
     }

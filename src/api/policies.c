@@ -68,6 +68,7 @@ enum dr_code dr_api_policy_report(struct dr_call *c, struct dr_err *err)
     c->error_source = rc == DR_INPUT ? DR_AT_NOTHING : DR_AT_DATA;
     DR_TRY(rc);
     if (is_html) {
+        dr_call_hide_literals(c);
         dr_policy_report_page(c->reply, &c->text);
         dr_call_answer_html(c);
     }

@@ -10,6 +10,7 @@
 #include "base/cost.h"
 #include "base/mem.h"
 #include "base/yaml.h"
+#include "data/literals.h"
 #include "management/access/access.h"
 #include "management/owner_token.h"
 
@@ -368,6 +369,7 @@ static enum dr_code run_route(struct dr_call *c, struct dr_err *err)
         c->route->run != dr_api_submit_form) {
         DR_TRY(dr_access_check_body(DR_API_CALLER(c), c->route->info.name, c->json, err));
     }
+    dr_call_record_literals(c);
     return c->route->run(c, err);
 }
 
@@ -413,6 +415,8 @@ static enum MHD_Result answer(struct dr_call *c)
     if (rc != DR_OK) {
         dr_call_fail_err(c, rc, &err);
     }
+    dr_call_hide_literals(c);
+    dr_literals_record(0);
     return dr_call_send(c, nullptr, nullptr);
 }
 

@@ -109,6 +109,10 @@ DR_MUST enum dr_code dr_age_of_job(const json_t *job, struct dr_arena *a, struct
                                    struct dr_err *err);
 /* "30d", "6mo", "1y 6mo", "0" or "forever". A plain "m" is refused: minutes or months? */
 bool dr_age_parse_span(const char *text, struct dr_age_span *out);
+/* For a span that decides what is deleted, or when. Refuses "7" and "6m", which could be read as
+ * far shorter than was meant. `text` may be NULL. `has_months`: "6mo" would be understood. */
+DR_MUST enum dr_code dr_age_check_spelling(const char *name, const char *text, bool has_months,
+                                           struct dr_err *err);
 
 /* Sets `now` and `cutoff` by the earlier of two clocks, so that one wrong clock cannot make young
  * items look old. */

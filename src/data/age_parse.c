@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads "older_than" and "keep_newest" from a job. Pure. */
 #include <ctype.h>
+#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -61,6 +62,25 @@ bool dr_age_parse_span(const char *text, struct dr_age_span *out)
     return ((is_calendar && *text == '\0') || (!dr_is_bare_number(text) && !has_plain_m(text) &&
                                                dr_parse_span_ms(text, 1, &out->ms))) &&
            out->months <= 12 * YEARS_MAX && out->ms <= (uint64_t)YEARS_MAX * 366 * DR_DAY_MS;
+}
+
+enum dr_code dr_age_check_spelling(const char *name, const char *text, bool has_months,
+                                   struct dr_err *err)
+{
+    char *unit = nullptr;
+    const double count =
+        text == nullptr || !isdigit((unsigned char)*text) ? 0 : strtod(text, &unit);
+    if (count > 0 && dr_is_bare_number(text)) {
+        return dr_fail(err, DR_INPUT, "%s %s has no unit; write %sd for days, or %ss for seconds",
+                       name, text, text, text);
+    }
+    if (count > 0 && strcmp(unit + strspn(unit, " "), "m") == 0) {
+        const bool is_calendar = has_months && count == floor(count);
+        return dr_fail(err, DR_INPUT,
+                       "%s %s has two meanings; write %g%s for months, or %gmin for minutes", name,
+                       text, is_calendar ? count : 30 * count, is_calendar ? "mo" : "d", count);
+    }
+    return DR_OK;
 }
 
 static const char *span_text(const json_t *value)
@@ -290,7 +310,8 @@ static enum dr_code read_limit(const json_t *object, const char *path, unsigned 
     return DR_OK;
 }
 
-/* "older_than": "30d" with "field" beside it. A number is seconds, and "m" is minutes. */
+/* "older_than": "30d" with "field" beside it. A number is seconds. In a stored job, "m" is minutes.
+ */
 static void read_separate(struct dr_jr *jr, struct dr_arena *a, struct dr_age *age)
 {
     const json_t *value = json_object_get(jr->object, "older_than");

@@ -49,6 +49,7 @@ enum dr_lifetime {
     X(NOT_SEARCHED, "not_searched", LEFTOVER, PLAN, false)                                         \
     X(NOT_REVIEWED, "not_reviewed", LEFTOVER, JOB, false)                                          \
     X(NOT_FOUND, "not_found", LEFTOVER, PLAN, false)                                               \
+    X(MISSING_FIELD, "missing_field", LEFTOVER, PLAN, false)                                       \
     X(INCOMPLETE_RESTORE, "incomplete_restore", LEFTOVER, PLAN, false)                             \
     X(SUSPENDS_POLICY, "suspends_policy", LEFTOVER, PLAN, false)                                   \
     X(REVOKES_ERASURE, "revokes_erasure", LEFTOVER, PLAN, false)                                   \

@@ -12,6 +12,7 @@
 #include "base/str.h"
 #include "base/text.h"
 #include "base/words.h"
+#include "data/age.h"
 #include "store/restore.h"
 
 constexpr size_t NAME_BYTES = 128;
@@ -76,13 +77,15 @@ bool dr_option_unit_warning(const struct dr_option *o, const char *text, char *b
     return true;
 }
 
-/* Somebody who means 7 days would lose the table after 7 seconds. The token server's option of this
- * name is in seconds by its specification. */
-static bool needs_unit(const struct dr_option *o, const char *text)
+/* The token server's options are in seconds by its specification. */
+enum dr_code dr_option_check_span(const struct dr_option *o, const char *text, struct dr_err *err)
 {
-    uint64_t count = 0;
-    return strcmp(o->name, "grace-period") == 0 && o->type == DR_OPT_DURATION && !o->is_optparse &&
-           dr_is_bare_number(text) && dr_option_parse_number(o, text, &count) && count > 0;
+    if (o->type != DR_OPT_DURATION || o->is_optparse ||
+        !dr_is_listed(o->name, "grace-period idle expire older-than")) {
+        return DR_OK;
+    }
+    DR_AUTO(free) char *name = dr_asprintf("--%s", o->name);
+    return dr_age_check_spelling(name, text, false, err);
 }
 
 static json_t *real_of(const char *text)
@@ -167,10 +170,7 @@ enum dr_code dr_draft_give(json_t *given, const struct dr_option *o, const char 
     if (o->type != DR_OPT_FLAG && !takes_any_bytes(o) && !dr_is_utf8(text, strlen(text))) {
         return dr_fail(err, DR_INPUT, "%s: the value is not valid UTF-8; convert it", name);
     }
-    if (needs_unit(o, text)) {
-        return dr_fail(err, DR_INPUT, "%s %s has no unit; write %sd for days, or %ss for seconds",
-                       name, text, text, text);
-    }
+    DR_TRY(dr_option_check_span(o, text, err));
     if (o->type == DR_OPT_JSON) {
         const enum dr_code rc = dr_json_parse(name, text, strlen(text), &value, err);
         if (rc != DR_OK && strpbrk(text, "{[") == nullptr) {

@@ -15,6 +15,9 @@ constexpr size_t DR_UNIT_WARNING_BYTES = 256;
  * unit. */
 bool dr_option_unit_warning(const struct dr_option *o, const char *text, char *buf,
                             size_t buf_bytes);
+/* dr_age_check_spelling, for the options that need it. */
+DR_MUST enum dr_code dr_option_check_span(const struct dr_option *o, const char *text,
+                                          struct dr_err *err);
 
 /* The list in `given` for a repeatable option, made if necessary. NULL if a text is not UTF-8. */
 json_t *dr_draft_list(json_t *given, const struct dr_option *o);

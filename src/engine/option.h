@@ -109,8 +109,10 @@ struct dr_form_route {
     const char *method, *path;
     const char *name;                    /* operationId */
     const char *other_path, *other_name; /* the same route once more; may be NULL */
-    const char *config_key;              /* the section */
-    const char *id_key;                  /* gets a list with the {id} */
+    /* That one serves existing clients: it needs no body, and this key is true by default. */
+    const char *other_flag;
+    const char *config_key; /* the section */
+    const char *id_key;     /* gets a list with the {id} */
     const char *const *body_keys;
     /* Refused in the section, where they would change every job without the sender seeing it. */
     const char *const *sender_keys;

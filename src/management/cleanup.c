@@ -232,7 +232,8 @@ static enum dr_code clean_queue(struct sweep *w, struct dr_err *err)
 static enum dr_code clean_state(struct sweep *w, struct dr_err *err)
 {
     struct dr_queue_traces t;
-    DR_TRY(dr_queue_forget_traces(w->queue, before(w, w->ages.state), w->is_dry_run, &t, err));
+    DR_TRY(dr_queue_forget_traces(w->queue, before(w, w->ages.state), w->ages.includes_audit,
+                                  w->is_dry_run, &t, err));
     const struct {
         const char *kind;
         uint64_t count;

@@ -95,6 +95,7 @@ enum dr_cleanup_what {
 };
 struct dr_cleanup_ages { /* ms; defaults: 1 h, 24 h, 7 d, 30 d */
     uint64_t clusters, groups, queue, state;
+    bool includes_audit;    /* only if somebody has chosen the age of `state` */
     uint64_t queue_ops_max; /* that one cleanup removes, roughly; 0: all */
 };
 void dr_cleanup_ages_default(struct dr_cleanup_ages *a);

@@ -48,7 +48,7 @@ enum dr_code dr_findings_of_policies(struct dr_queue *q, struct dr_health_report
     if (json_is_string(json_object_get(file, "error"))) {
         DR_TRY(dr_finding_add(r, "wrong_policy_file", true, 1, json_pack("[O]", file),
                               "drover policy check lists the mistakes; until they are corrected, a "
-                              "daemon runs the old policies",
+                              "daemon starts no run",
                               err));
     }
     for (size_t i = 0; i < sizeof topics / sizeof topics[0]; i++) {

@@ -140,7 +140,7 @@ static enum dr_code parse_ages(const json_t *j, const char *section, struct dr_c
     (void)dr_jr_duration(&r, dr_jr_spelling(&r, "leftovers", "clusters"), false, &out->clusters);
     (void)dr_jr_duration(&r, dr_jr_spelling(&r, "failed", "groups"), false, &out->groups);
     (void)dr_jr_duration(&r, "queue", false, &out->queue);
-    (void)dr_jr_duration(&r, "state", false, &out->state);
+    out->includes_audit = dr_jr_duration(&r, "state", false, &out->state);
     return dr_jr_finish(&r);
 }
 

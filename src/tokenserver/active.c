@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Decides whether an old record's data is still in use. Spanner keys data by account and key id,
- * not by uid, so a DELETE for an old record can hit the data of the active one. One thread. */
+ * not by uid, so a DELETE for an old record can hit the data of the active one. Any node may be one
+ * of Spanner, whatever the variables say. One thread. */
 #include <assert.h>
 #include <string.h>
 
@@ -10,8 +11,9 @@
 
 /* The token server also looks at the 20 latest records only. */
 static const char account_sql[] =
-    "SELECT uid, generation, created_at, COALESCE(keys_changed_at, 0), client_state, replaced_at"
-    " FROM users WHERE email = ? AND service = ? ORDER BY created_at DESC, uid DESC LIMIT 20";
+    "SELECT uid, generation, created_at, COALESCE(keys_changed_at, 0), client_state, replaced_at,"
+    " nodeid FROM users WHERE email = ? AND service = ? ORDER BY created_at DESC, uid DESC LIMIT "
+    "20";
 
 /* The token server would make the same record at the user's next sign-in. */
 static const char successor_sql[] = "INSERT INTO users (service, email, generation, client_state, "
@@ -27,9 +29,11 @@ struct record {
 
 struct account {
     char *key_id; /* of the old record */
+    int64_t node_id;
     struct record newest;
     bool has_newest;
-    bool is_key_live; /* a record that was never replaced has the same key id */
+    bool is_key_live;      /* a record that was never replaced has the same key id */
+    bool is_key_live_here; /* and is on the old record's node */
 };
 
 static enum dr_code compare_key(const struct account *a, const struct dr_value *v, struct record *r,
@@ -50,7 +54,7 @@ static enum dr_code take_record(void *arg, const struct dr_value *v, uint32_t co
 {
     struct account *a = arg;
     struct record r = {};
-    assert(count == 6);
+    assert(count == 7);
     if (dr_purge_read_int(&v[0], "uid", &r.uid, err) != DR_OK ||
         dr_purge_read_int(&v[1], "generation", &r.generation, err) != DR_OK ||
         dr_purge_read_int(&v[2], "created_at", &r.created_at, err) != DR_OK) {
@@ -64,6 +68,11 @@ static enum dr_code take_record(void *arg, const struct dr_value *v, uint32_t co
     }
     enum dr_code rc = compare_key(a, v, &r, err);
     a->is_key_live = a->is_key_live || (is_live && r.has_same_key);
+    int64_t node_id = 0;
+    if (is_live && r.has_same_key &&
+        dr_purge_read_int(&v[6], "nodeid", &node_id, nullptr) == DR_OK) {
+        a->is_key_live_here |= node_id == a->node_id;
+    }
     if (is_newer) {
         a->newest = r;
         a->has_newest = true;
@@ -101,17 +110,19 @@ enum dr_code dr_purge_find_use(struct dr_tokenserver *t, const struct dr_purge_r
         {.type = DR_V_TEXT, .data = row->email, .len = strlen(row->email)},
         {.type = DR_V_INT, .i = t->service_id},
     };
-    struct account account = {};
-    bool is_spanner = t->o.has_spanner_node && row->node->id == t->o.spanner_node_id;
-    *use_out = DR_USE_NONE;
-    if (!is_spanner && !row->node->is_override) {
-        return DR_OK;
-    }
+    struct account account = {.node_id = row->node->id};
+    const bool is_spanner = t->o.has_spanner_node && row->node->id == t->o.spanner_node_id;
     enum dr_code rc = dr_token_key_id(&u, &account.key_id, err);
     if (rc == DR_OK) {
         rc = dr_sqldb_query(t->db, account_sql, param, 2, take_record, &account, err);
     }
-    *use_out = rc == DR_OK ? use_of(&account, row) : DR_USE_SOLE;
+    if (rc != DR_OK) {
+        *use_out = DR_USE_SOLE;
+    } else if (is_spanner || row->node->is_override) {
+        *use_out = use_of(&account, row);
+    } else {
+        *use_out = account.is_key_live_here ? DR_USE_UNKNOWN : DR_USE_NONE;
+    }
     dr_free(account.key_id);
     return rc;
 }

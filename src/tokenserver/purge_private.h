@@ -222,9 +222,10 @@ void dr_purge_release_claims(struct dr_tokenserver *t);
 
 /* ---- active.c ---- */
 enum dr_purge_use {
-    DR_USE_NONE,   /* the row's request may delete the data */
-    DR_USE_SHARED, /* another record has the same data */
-    DR_USE_SOLE,   /* the data is in use, and this is its last record */
+    DR_USE_NONE,    /* the row's request may delete the data */
+    DR_USE_SHARED,  /* another record has the same data */
+    DR_USE_SOLE,    /* the data is in use, and this is its last record */
+    DR_USE_UNKNOWN, /* shared if the node keeps data by key id; the record stays until that ends */
 };
 DR_MUST enum dr_code dr_purge_find_use(struct dr_tokenserver *t, const struct dr_purge_row *row,
                                        enum dr_purge_use *use_out, struct dr_err *err);

@@ -160,7 +160,7 @@ static enum dr_code spare_data(struct dr_tokenserver *t, struct dr_purge_row *ro
                                enum dr_purge_use use, struct dr_err *err)
 {
     bool has_other = use == DR_USE_SHARED;
-    enum dr_code rc = has_other ? DR_OK : dr_purge_add_successor(t, row, &has_other, err);
+    enum dr_code rc = use == DR_USE_SOLE ? dr_purge_add_successor(t, row, &has_other, err) : DR_OK;
     dr_statsd_count(t->statsd, "override", 1, nullptr);
     if (row->is_probe) {
         dr_breaker_forget_probe(&row->node->breaker);
@@ -190,7 +190,7 @@ static enum dr_code report_dry_run(struct dr_tokenserver *t, struct dr_purge_row
         return rc;
     }
     dr_err_clear(err);
-    if (rc == DR_OK && use == DR_USE_SOLE && !t->o.has_spanner_node) {
+    if (rc == DR_OK && (use == DR_USE_UNKNOWN || (use == DR_USE_SOLE && !t->o.has_spanner_node))) {
         keep_record(t, row);
         return DR_OK;
     }

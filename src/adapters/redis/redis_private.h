@@ -120,7 +120,8 @@ struct redis_traffic {
 /* What a restore knows about a server's memory; see room.c. */
 struct redis_room {
     enum { REDIS_ROOM_UNKNOWN, REDIS_ROOM_UNLIMITED, REDIS_ROOM_LIMITED } kind;
-    bool may_evict;
+    bool is_cache;    /* its policy gives up any key for a new one */
+    bool may_evict;   /* keys that the application may still need */
     bool is_evicting; /* it has evicted keys since the reading before */
     uint64_t limit_bytes, used_bytes;
     uint64_t promised_bytes;      /* to the keys of a dry run */

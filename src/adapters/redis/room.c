@@ -2,7 +2,9 @@
 /* How much a restore may write before the server evicts keys or refuses its other clients.
  *
  * INFO tells all. Without it, CONFIG GET and MEMORY STATS tell the same. Without those too, an
- * eviction can only be noticed afterwards: keys were added, and DBSIZE has not grown as much. */
+ * eviction can only be noticed afterwards: keys were added, and DBSIZE has not grown as much.
+ *
+ * A cache that may evict any key is meant to be full. There a restore writes as any client does. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,6 +12,7 @@
 
 #include "adapters/redis/restore_private.h"
 #include "base/backoff.h"
+#include "base/words.h"
 
 constexpr size_t RESERVE_BYTES_MIN = 256 * 1024;
 constexpr size_t RESERVE_BYTES_MAX = 32 * 1024 * 1024;
@@ -30,6 +33,12 @@ static uint64_t number_after(const char *text, const char *label)
     return at == nullptr ? 0 : strtoull(at + strlen(label), nullptr, 10);
 }
 
+static void note_policy(struct redis_room *room, const char *policy)
+{
+    room->is_cache = dr_starts_with(policy, "allkeys-");
+    room->may_evict = !room->is_cache && strcmp(policy, "noeviction") != 0;
+}
+
 static void note_info(const struct redis_store *s, struct redis_room *room, const char *info)
 {
     char db[16];
@@ -40,9 +49,9 @@ static void note_info(const struct redis_store *s, struct redis_room *room, cons
     room->limit_bytes = redis_info_number(info, "maxmemory");
     room->used_bytes = used > exempt ? used - exempt : used;
     room->kind = room->limit_bytes > 0 ? REDIS_ROOM_LIMITED : REDIS_ROOM_UNLIMITED;
-    room->may_evict =
-        strcmp(redis_info_field(info, "maxmemory_policy", line, sizeof line), "noeviction") != 0;
-    room->is_evicting = room->read_at != 0 && dr_mono_now() - room->read_at < MEMORY_MS &&
+    note_policy(room, redis_info_field(info, "maxmemory_policy", line, sizeof line));
+    room->is_evicting = !room->is_cache && room->read_at != 0 &&
+                        dr_mono_now() - room->read_at < MEMORY_MS &&
                         room->kind == REDIS_ROOM_LIMITED && evicted > room->evicted_keys;
     room->evicted_keys = evicted;
     (void)snprintf(db, sizeof db, "db%" PRIu32, s->db);
@@ -59,6 +68,7 @@ static enum dr_code read_without_info(struct redis_node *n, struct dr_err *err)
     enum dr_code rc = redis_read_setting(n, "maxmemory", limit, sizeof limit, err);
     room->kind = REDIS_ROOM_UNKNOWN;
     room->may_evict = true;
+    room->is_cache = false;
     DR_TRY(rc);
     if (!dr_parse_u64(limit, &room->limit_bytes)) {
         return DR_OK;
@@ -68,7 +78,7 @@ static enum dr_code read_without_info(struct redis_node *n, struct dr_err *err)
         return DR_OK;
     }
     DR_TRY(redis_read_setting(n, "maxmemory-policy", policy, sizeof policy, err));
-    room->may_evict = strcmp(policy, "noeviction") != 0;
+    note_policy(room, policy);
     rc = redis_ask(n, &stats, err, 2, (const char *[]){"MEMORY", "STATS"});
     if (redis_reply_number(stats, "total.allocated") > 0) {
         room->kind = REDIS_ROOM_LIMITED;
@@ -122,10 +132,10 @@ uint64_t redis_room_spare(const struct redis_node *n)
     if (room->is_evicting) {
         return 0;
     }
+    const uint64_t kept_bytes = room->is_cache ? 0 : room->used_bytes;
     return room->kind != REDIS_ROOM_LIMITED
                ? UINT64_MAX
-               : minus(room->limit_bytes,
-                       room->used_bytes + room->promised_bytes + reserve_of(room));
+               : minus(room->limit_bytes, kept_bytes + room->promised_bytes + reserve_of(room));
 }
 
 /* A table doubles at a power of two (Valkey's at 7/8 of one). If memory is short, Redis puts that

@@ -98,7 +98,7 @@ export function policiesView({signal}) {
     render(bottom, holdsCard(holds));
     return [
       file.error && h('section.card', {role: 'alert'},
-        h('h2.bad', 'The policy file has a mistake'), h('p.note.bad', file.error), h('small', 'Its last correct version stays in force.')),
+        h('h2.bad', 'The policy file has a mistake'), h('p.note.bad', file.error), h('small', 'No run starts until it is corrected.')),
       figures(policies, holds),
       waiting.slice(0, APPROVALS_SHOWN).map(policy => approvalCard(policy, refresh)),
       waiting.length > APPROVALS_SHOWN && h('p.muted', `${count(waiting.length - APPROVALS_SHOWN)} more wait in the list below.`),

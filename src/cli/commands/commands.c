@@ -459,8 +459,8 @@ static const struct dr_command other_commands[] = {
      policy_runs_options, .action = dr_cli_policy_runs, .prints_advice = true,
      .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"policy run", "[NAME]", 0, 1, "run one policy now, or all that are due",
-     "Does not ask for confirmation. Use --due from cron if no daemon runs. Exits with 3 if a run "
-     "needs an approval or a policy is suspended.",
+     "Asks only before a policy's first run, which that approves. Use --due from cron if no daemon "
+     "runs. Exits with 3 if a run needs an approval or a policy is suspended.",
      policy_run_options, .action = dr_cli_policy_run,
      .reach = {DR_WAY_SENT, DR_ROLE_OPERATE, .is_heavy = true}},
     {"policy pause", "[NAME]", 0, 1, "start no more runs of a policy",

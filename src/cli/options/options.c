@@ -153,7 +153,7 @@ static enum dr_code check_value(const struct dr_option *o, const char *text, str
     if (wanted != nullptr) {
         return dr_fail(err, DR_USAGE, "--%s wants %s, not \"%.40s\"", o->name, wanted, text);
     }
-    return DR_OK;
+    return dr_option_check_span(o, text, err);
 }
 
 static void forget_option(struct dr_args *a, const struct dr_option *o)

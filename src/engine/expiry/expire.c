@@ -16,6 +16,7 @@
 #include "engine/history/history.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/cause.h"
+#include "engine/operation/literals.h"
 #include "engine/operation/logins.h"
 #include "engine/operation/steer.h"
 #include "engine/privacy/erasure/erasure.h"
@@ -164,6 +165,7 @@ enum dr_code dr_registry_expire(struct dr_queue *q, const struct dr_op *op, cons
         return expire(q, op, &v, by, bytes_out, err);
     }
     DR_TRY(expire_with_parts(q, op, &v, by, bytes_out, err));
+    DR_TRY(dr_literals_expire(q, dr_queue_now(q), err));
     return dr_erasure_redact(q, err);
 }
 
@@ -388,6 +390,7 @@ enum dr_code dr_registry_expire_due(struct dr_queue *q, const struct dr_expiry *
     if (expiry->is_dry_run) {
         return DR_OK;
     }
+    DR_TRY(dr_literals_expire(q, expiry->now, err));
     DR_TRY(dr_erasure_redact(q, err));
     return !s.is_bucket_away ? dr_registry_remove_old_keys(q, expiry, err) : DR_OK;
 }

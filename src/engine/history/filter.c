@@ -12,6 +12,7 @@
 #include "base/units.h"
 #include "base/url.h"
 #include "data/age.h"
+#include "data/literals.h"
 #include "engine/archive_registry/certificate.h"
 #include "engine/encryption/encryption.h"
 #include "engine/operation/selection.h"
@@ -300,7 +301,8 @@ static bool has_details(struct dr_history_page *page, const char *text, const st
     DR_AUTO(json) json_t *tables = nullptr;
     DR_AUTO(json) json_t *shown = dr_selection_json(page->queue, op);
     DR_AUTO(str) struct dr_str details = {};
-    history_add_selection(json_object_get(shown, "selection"), &details);
+    DR_AUTO(json) json_t *visible = dr_literals_hide(dr_literals_recorded(), shown);
+    history_add_selection(json_object_get(visible, "selection"), &details);
     if (dr_history_tables(page, op, &tables, nullptr) == DR_OK) {
         DR_JSON_MEMBERS (name, counts, tables) {
             dr_str_addf(&details, "\n%s", name);

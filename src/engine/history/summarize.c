@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Makes and stores the summaries of ended operations (engine/queue/summaries.h). Any thread. */
 #include "engine/history/history_private.h"
+#include "engine/operation/literals.h"
 #include "engine/queue/history.h"
 
 constexpr size_t BLOCK_BYTES = 65536;
@@ -112,9 +113,9 @@ enum dr_code dr_history_prune(struct dr_queue *q, struct dr_retention *r, struct
 {
     struct dr_catch_up all = {.max = INT64_MAX};
     const enum dr_code rc = r->is_dry_run ? DR_OK : dr_history_catch_up(q, &all, err);
-    if (rc != DR_OK && rc != DR_FULL) {
-        return rc;
-    }
+    DR_TRY(rc == DR_FULL ? DR_OK : rc);
+    const enum dr_code hidden = r->is_dry_run ? DR_OK : dr_literals_expire_for(q, r, err);
+    DR_TRY(hidden == DR_FULL ? DR_OK : hidden); /* removing records must still make room */
     dr_err_clear(err);
     return dr_queue_retain(q, r, err);
 }

@@ -11,7 +11,9 @@
 #include "base/named.h"
 #include "base/url.h"
 #include "base/words.h"
+#include "data/age.h"
 #include "data/decision.h"
+#include "data/literals.h"
 #include "engine/encryption/encryption.h"
 #include "engine/job/job_private.h"
 #include "engine/job/promise.h"
@@ -58,6 +60,18 @@ static json_t *with_defaults(const struct dr_job_rules *rules, json_t *job)
     return merged;
 }
 
+/* Only for a new job. One that is stored keeps the meaning that it had. */
+static enum dr_code check_spans(const json_t *job, struct dr_err *err)
+{
+    const char *age = dr_json_get_text(job, "older_than");
+    if (age == nullptr) {
+        age = dr_json_get_text(json_object_get(job, "older_than"), "age");
+    }
+    DR_TRY(dr_age_check_spelling("‹older_than›", age, true, err));
+    DR_TRY(dr_age_check_spelling("‹idle›", dr_json_get_text(job, "idle"), false, err));
+    return dr_age_check_spelling("‹expire›", dr_json_get_text(job, "expire"), false, err);
+}
+
 enum dr_code dr_job_parse(const struct dr_job_rules *rules, json_t *job, const char *name,
                           struct dr_prepared *out, struct dr_err *err)
 {
@@ -67,6 +81,10 @@ enum dr_code dr_job_parse(const struct dr_job_rules *rules, json_t *job, const c
     if (effective == nullptr) {
         return dr_fail_text(err);
     }
+    if (dr_literals_are_missing(effective)) {
+        return dr_fail(err, DR_INPUT, "%s: write the values in place of " DR_HIDDEN, name);
+    }
+    DR_TRY(check_spans(effective, err));
     DR_TRY(dr_job_resolve_paths(effective, err));
     DR_TRY(dr_logins_record_names(effective, err));
     DR_TRY(dr_request_parse(effective, name, &out->request, err));

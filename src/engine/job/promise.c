@@ -140,12 +140,17 @@ enum dr_code dr_promise_bucket(struct dr_queue *q, struct dr_plan *p, const char
                                const char **url_out, struct dr_err *err)
 {
     bool is_needed = false;
+    bool is_encrypted = false;
     DR_TRY(needs_archive(p, &is_needed, err));
-    if (!is_needed) {
-        DR_TRY(dr_encryption_decide(q, p, &is_needed, err));
-    }
-    if (!is_needed) {
+    DR_TRY(dr_encryption_decide(q, p, &is_encrypted, err));
+    if (!is_needed && !is_encrypted) {
         return DR_OK;
+    }
+    const bool is_private = p->request->erasure != nullptr; /* it has a key of its own */
+    if (!is_encrypted && !is_private && !dr_keyring_settings().is_off) {
+        dr_require_decision(p->warnings, DR_LOSS_DATA_AT_RISK, "plain-archive", nullptr,
+                            "whoever can read the bucket could read the archived rows; run drover "
+                            "key create first");
     }
     *url_out = url;
     dr_plan_add_scope(p, "bucket", "%s", url);

@@ -11,6 +11,7 @@
 #include "base/url.h"
 #include "base/words.h"
 #include "data/decision.h"
+#include "data/literals.h"
 #include "data/warning.h"
 #include "engine/legal/legal_private.h"
 #include "engine/operation/logins.h"
@@ -455,8 +456,10 @@ static enum dr_code check_repeat(struct dr_queue *q, const struct addition *a, s
 static enum dr_code keep(struct dr_queue *q, struct addition *a, struct dr_err *err)
 {
     DR_AUTO(free) char *selection = dr_json_text_in_order(a->selection);
-    DR_AUTO(json)
-    json_t *shown = a->person != nullptr ? json_string(person_text) : describe(a->selection);
+    DR_AUTO(json) json_t *literals = json_object();
+    dr_literals_collect(a->selection, literals);
+    DR_AUTO(json) json_t *plain = dr_literals_hide(literals, a->selection); /* the audit stays */
+    DR_AUTO(json) json_t *shown = a->person != nullptr ? json_string(person_text) : describe(plain);
     DR_AUTO(free)
     char *line = shown == nullptr
                      ? nullptr

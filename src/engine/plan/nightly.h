@@ -20,5 +20,5 @@ void dr_plan_advise_index(struct dr_plan *p, const char *statement);
 /* For a field that no item has. A command that has found it before gives only a hint. */
 static inline enum dr_warning_code dr_warning_of_missing_field(const struct dr_request *r)
 {
-    return r->earlier_items > 0 && !r->is_policy ? DR_WARN_NOT_YET_FOUND : DR_WARN_NOT_FOUND;
+    return r->earlier_items > 0 && !r->is_policy ? DR_WARN_NOT_YET_FOUND : DR_WARN_MISSING_FIELD;
 }

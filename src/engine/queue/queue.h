@@ -659,5 +659,6 @@ DR_MUST enum dr_code dr_queue_forget_op(struct dr_queue *q, int64_t op_id, bool 
 struct dr_queue_traces {
     uint64_t audits, rollbacks, heartbeats;
 };
-DR_MUST enum dr_code dr_queue_forget_traces(struct dr_queue *q, dr_wall_ms before, bool is_dry_run,
-                                            struct dr_queue_traces *out, struct dr_err *err);
+DR_MUST enum dr_code dr_queue_forget_traces(struct dr_queue *q, dr_wall_ms before, bool with_audit,
+                                            bool is_dry_run, struct dr_queue_traces *out,
+                                            struct dr_err *err);

@@ -100,7 +100,7 @@ config:
             leftovers: {<<: *span, description: leftover shards (default 1h)}
             failed: {<<: *span, description: failed operations (default 24h)}
             queue: {<<: *span, description: 'ended operations (default 7d; without a daemon 400d)'}
-            state: {<<: *span, description: 'audit entries and history (default 30d; without a daemon 400d)'}
+            state: {<<: *span, description: 'history (default 30d; without a daemon 400d). If you set it, the audit too'}
             clusters: {<<: *span, description: the same as leftovers}
             groups: {<<: *span, description: the same as failed}
     tend: {<<: *maintenance, description: the same as maintenance}

@@ -4,7 +4,11 @@
 
 #include <text/jobs/tenant_drop/schema.yaml.h>
 
+#include "base/named.h"
+#include "base/url.h"
+#include "base/words.h"
 #include "engine/option_shared.h"
+#include "jobs/mongodb/purge/kind.h"
 #include "jobs/sql/family/kind.h"
 #include "jobs/sql/family_options.h"
 
@@ -14,7 +18,7 @@ static const struct dr_option options[] = {
      .traits = DR_KEY_PLAIN | DR_KEY_NAMES, .safe_edit = DR_EDIT_FEWER_ITEMS},
     {"drop-when-empty", nullptr, "remove the empty collections as well", DR_OPT_FLAG,
      .key = "drop_when_empty", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_TURN_OFF},
-    {"tenant", "COL=VALUE", "SQL: only the rows with this value, and their children",
+    {"tenant", "COL=VALUE", "only the rows with this value, and their children; or such documents",
      .type = DR_OPT_TEXT},
     {"tenant-row", "TABLE.COL", "with --tenant: also the tenant's own row, such as accounts.id",
      .type = DR_OPT_TEXT},
@@ -27,6 +31,13 @@ static const struct dr_option options[] = {
     {},
 };
 
+static bool is_mongodb(const char *url)
+{
+    DR_AUTO(free) char *record = nullptr;
+    const bool is_known = url != nullptr && dr_named_record(url, &record, nullptr) == DR_OK;
+    return is_known && dr_is_same_text(dr_url_engine(record != nullptr ? record : url), "mongodb");
+}
+
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 {
     if (json_object_get(d->given, "database") == nullptr &&
@@ -38,6 +49,10 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
     if (json_object_get(d->given, "tenant-row") != nullptr &&
         json_object_get(d->given, "tenant") == nullptr) {
         return dr_fail(err, DR_USAGE, "--tenant-row needs --tenant");
+    }
+    const char *tenant = dr_json_get_text(d->given, "tenant");
+    if (tenant != nullptr && is_mongodb(dr_json_get_text(d->given, "url"))) {
+        return dr_mongodb_purge_adopt(d, tenant, err);
     }
     return dr_sql_family_adopt(d, "tenant", err);
 }

@@ -234,6 +234,8 @@ static void record_plan(struct outcome *o, struct dr_policy_change *c)
         run->status = DR_RUN_WAITING;
         run->cause = cause;
         run->reason = o->verdict.reason;
+        run->approved_by = ""; /* what was approved is no longer what it would do */
+        run->allowed = 0;
         if (c->policy.waiting_since == 0) {
             c->policy.waiting_since = c->now;
         }
@@ -377,7 +379,9 @@ static enum dr_code judge(struct dr_queue *q, struct dr_prepared *p, struct outc
     if (rows.count == 0) {
         return dr_policy_fail_unknown(o->attempt->policy.name, err);
     }
-    return dr_policy_judge(q, &o->attempt->policy, rows.at, p, &o->verdict, err);
+    const enum dr_code rc = dr_policy_judge(q, &o->attempt->policy, rows.at, p, &o->verdict, err);
+    o->error_source = rc == DR_REFUSED ? DR_AT_NOTHING : DR_AT_DATA;
+    return rc;
 }
 
 /* Plans the policy's job into `p`, judges it, and fills `o`. Blocks for the store. If nothing is

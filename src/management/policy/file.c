@@ -11,6 +11,7 @@
 #include "base/file.h"
 #include "base/named.h"
 #include "base/url.h"
+#include "data/literals.h"
 #include "engine/operation/show.h"
 #include "engine/request/paths.h"
 #include "engine/request/tier.h"
@@ -153,6 +154,7 @@ static enum dr_code read_own_part(struct dr_policy_set *set, struct dr_policy *p
 
 json_t *dr_policy_parse_stored(const char *text)
 {
+    dr_literals_note(DR_LITERALS_OF_POLICIES, text);
     json_t *j = nullptr;
     const size_t bytes = strlen(text);
     return bytes > 0 && dr_json_parse_upto("policy", text, bytes, bytes, &j, nullptr) == DR_OK

@@ -7,6 +7,7 @@
 #include "data/age.h"
 #include "engine/key.h"
 #include "engine/plan/builder.h"
+#include "engine/plan/warnings.h"
 #include "management/policy/policy_private.h"
 
 constexpr int UNKNOWN = -1; /* as a number of items */
@@ -286,9 +287,43 @@ static void judge_children(struct policy_verdict *v, const struct dr_policy_row 
         approved = reached;
     }
     DR_AUTO(json)
-    json_t *facts = json_pack("{s:O*, s:O*, s:o}", "reached", reached, "approved", approved,
-                              "undated", dr_age_undated(p->request->age));
+    json_t *facts = json_pack("{s:O*, s:O*, s:o, s:b}", "reached", reached, "approved", approved,
+                              "undated", dr_age_undated(p->request->age), "has_run", v->has_run);
     v->facts = keep_text(v, facts, row->facts);
+}
+
+/* Old runs are forgotten, so the answer is kept in the row's facts. */
+static enum dr_code find_earlier_run(struct dr_queue *q, const struct dr_policy_row *row,
+                                     struct policy_verdict *v, struct dr_err *err)
+{
+    const struct dr_policy_run_filter all = {.lineage = row->lineage, .limit = DR_POLICY_RUNS_KEPT};
+    struct dr_policy_run_list runs = {};
+    DR_AUTO(json) json_t *facts = dr_policy_parse_stored(row->facts);
+    v->has_run = dr_json_get_flag(facts, "has_run");
+    DR_TRY(v->has_run ? DR_OK : dr_queue_policy_runs(q, &all, v->arena, &runs, err));
+    for (size_t i = 0; i < runs.count; i++) {
+        v->has_run |= runs.at[i].op_id != 0;
+    }
+    return DR_OK;
+}
+
+/* A policy that has had items may have taken all that had its field. One that has never had any
+ * would succeed for ever with a misspelt name. */
+static enum dr_code check_field(const struct policy_verdict *v, const struct dr_prepared *p,
+                                struct dr_err *err)
+{
+    const struct dr_age *age = p->request->age;
+    const bool is_declared = age != nullptr && age->type != DR_TIME_UNKNOWN;
+    if (v->has_run || is_declared) {
+        return DR_OK;
+    }
+    const struct dr_warning *w = dr_warnings_first(dr_plan_warnings(p->plan, v->arena));
+    while (w != nullptr && w->code != DR_WARN_MISSING_FIELD) {
+        w = w->next;
+    }
+    return w == nullptr ? DR_OK
+                        : dr_fail(err, DR_REFUSED, "%s%s", w->text,
+                                  age != nullptr ? "; if it is right, set ‹older_than.type›" : "");
 }
 
 enum dr_code dr_policy_judge(struct dr_queue *q, const struct dr_policy *policy,
@@ -297,9 +332,11 @@ enum dr_code dr_policy_judge(struct dr_queue *q, const struct dr_policy *policy,
 {
     v->compared = row->accepted;
     v->accepted = row->accepted;
+    DR_TRY(find_earlier_run(q, row, v, err));
+    DR_TRY(check_field(v, p, err));
     v->count = count_plan(v, p);
     judge_edit(v, policy->job, p);
-    if (v->cause == nullptr && !dr_job_is_nothing_due(p) && policy->approve_factor > 0) {
+    if (v->cause == nullptr && !dr_job_is_nothing_due(p)) {
         DR_TRY(dr_policy_judge_size(q, policy, row->lineage, p, v, err));
     }
     judge_children(v, row, p);

@@ -7,6 +7,8 @@
 #include "base/str.h"
 #include "engine/queue/queue.h"
 
+#define DR_POLICY_FIRST_RUN "first_run" /* the cause of an approval */
+
 constexpr int DR_POLICIES_MAX = 10000;
 constexpr int DR_POLICY_NAME_BYTES = 96;
 /* of each policy, and always those whose operation is kept */

@@ -100,11 +100,13 @@ struct policy_verdict {
     /* Found: */
     const char *compared; /* the row's approved job at the time */
     const char *accepted; /* the approved job once the run has started */
-    /* For the row: {"reached", "approved": {CHILD TABLE: ACTION}, "undated": as in the plan} */
+    /* For the row: {"reached", "approved": {CHILD TABLE: ACTION}, "undated": as in the plan,
+     * "has_run": whether a run has had an operation} */
     const char *facts;
     const char *cause; /* why the run must wait, or NULL */
     char reason[DR_REASON_BYTES];
     struct policy_count count;
+    bool has_run;     /* a run before this one has had an operation */
     int64_t pause_at; /* items; for a plan that has not counted them, or 0 */
 };
 /* Decides whether the plan `p` of the policy may run, and fills the found part of `v`. The plan of
@@ -118,9 +120,8 @@ DR_MUST enum dr_code dr_policy_judge(struct dr_queue *q, const struct dr_policy 
 struct policy_count dr_policy_count_with(const struct policy_verdict *v,
                                          const struct dr_prepared *p, const char *key,
                                          json_t *value);
-/* Compares v->count with the runs before. Sets v->pause_at, and v->cause and v->reason if the plan
- * is too large. Sets nothing unless an earlier run has succeeded, has run out of time, or was too
- * large and is still unapproved. May ask the store. */
+/* Compares v->count with what a person has approved, or else with the runs before. Sets
+ * v->pause_at, and v->cause and v->reason if the plan is too large. May ask the store. */
 DR_MUST enum dr_code dr_policy_judge_size(struct dr_queue *q, const struct dr_policy *policy,
                                           int64_t lineage, const struct dr_prepared *p,
                                           struct policy_verdict *v, struct dr_err *err);
@@ -241,19 +242,19 @@ void dr_policy_tell_edit(const struct policy_edit *e, char reason_out[DR_REASON_
 /* ---- watch.c ---- */
 
 struct policy_watch {
-    struct dr_policy_set *set;        /* the last good one, or NULL */
-    char *path;                       /* where it has last looked */
-    uint64_t seen, loaded;            /* signatures of the file; 0: there is none */
+    struct dr_policy_set *set; /* NULL: there are no policies. Empty while the file is wrong */
+    char *path;                /* where it has last looked */
+    uint64_t seen, loaded;     /* signatures of the file; 0: there is none */
     const struct dr_job_rules *rules; /* of the configuration with which it was loaded */
     bool has_looked, is_missing;
     struct dr_err wrong; /* why the file is not the set */
 };
 /* Reads the file when it has changed and has been the same for two looks. True if it did. Also when
- * the rules have changed. A good file replaces and frees w->set. A wrong one leaves that, and sets
+ * the rules have changed. That frees w->set. A good file replaces it, and a wrong one sets
  * w->wrong. */
 bool dr_policy_watch_look(struct policy_watch *w, const struct dr_policy_runner_config *c);
-/* Calls dr_policy_sync. Without a good file, records the error instead, and fills an absent w->set
- * with the policies that the queue has. */
+/* Calls dr_policy_sync. Without a good file, records the error instead, and makes w->set empty. So
+ * no run starts, but those that are under way are still recorded. */
 DR_MUST enum dr_code dr_policy_watch_publish(struct policy_watch *w,
                                              const struct dr_policy_runner_config *c,
                                              struct dr_err *err);

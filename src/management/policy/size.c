@@ -3,17 +3,22 @@
  *
  * A plan may have approve_factor times the most that a recent run had, for each due time since the
  * last success. A larger one waits for a person. Its items are still there the next night, when
- * that allowance has grown, so after a wait the limit is much tighter until somebody approves. */
+ * that allowance has grown, so after a wait the limit is much tighter until somebody approves.
+ * Before the first run the usual size is nothing, so that run waits too. */
 #include <math.h>
 #include <stdio.h>
 
 #include "base/json_build.h"
 #include "data/age.h"
+#include "engine/plan/builder.h"
 #include "management/policy/policy_private.h"
 
 constexpr int RUNS_COMPARED = 30;
 constexpr int RUNS_SEARCHED = 1000;
 constexpr int PERIODS_MAX = 10000;
+/* More items become due while a run waits, and two estimates of the same items differ. */
+constexpr double COUNT_MARGIN = 1.1;
+constexpr double ESTIMATE_MARGIN = 1.5;
 /* a day without a time or a zone is due up to so much later */
 constexpr int64_t LATE_MS = 2 * DR_DAY_MS;
 
@@ -228,13 +233,54 @@ static double find_limit(const struct history *h, const struct objections *o, do
     return fmax(fmax(above, for_one_period), for_all_periods);
 }
 
-/* How many items a person has allowed the current run, or -INFINITY. */
-static double find_approved_items(const struct history *h)
+/* The current run if a person has approved it, or NULL. */
+static const struct dr_policy_run *find_approved_run(const struct history *h)
 {
-    const struct dr_policy_run *run = &h->runs.at[0];
-    const bool is_approved =
-        run->ended_at == 0 && run->approved_by[0] != '\0' && strcmp(run->job, h->policy->job) == 0;
-    return is_approved ? (double)run->allowed : -INFINITY;
+    const struct dr_policy_run *run = h->runs.at;
+    const bool is_approved = h->runs.count > 0 && run->ended_at == 0 &&
+                             run->approved_by[0] != '\0' && strcmp(run->job, h->policy->job) == 0;
+    return is_approved ? run : nullptr;
+}
+
+/* The count that the person saw is the limit, whatever the runs before had. */
+static void judge_approved(struct policy_verdict *v, int64_t approved)
+{
+    char digits[2][POLICY_COUNT_BYTES];
+    v->pause_at =
+        (int64_t)((double)approved * (v->count.is_exact ? COUNT_MARGIN : ESTIMATE_MARGIN));
+    if (v->count.due > v->pause_at) {
+        v->cause = POLICY_LARGER;
+        (void)snprintf(v->reason, sizeof v->reason,
+                       "the plan now has %s items, and %s were approved",
+                       dr_policy_format_due(v->count, digits[0]),
+                       dr_human_count((uint64_t)approved, digits[1], sizeof digits[1]));
+    }
+}
+
+/* Whoever has written approve_above has decided that smaller runs need nobody. */
+static void judge_first(struct policy_verdict *v, const struct dr_policy *policy,
+                        const struct dr_prepared *p)
+{
+    const bool has_allowance = json_is_integer(json_object_get(policy->keys, "approve_above")) ||
+                               dr_json_get_text(policy->keys, "approve_above") != nullptr;
+    v->pause_at = has_allowance ? (int64_t)policy->approve_above : 0;
+    if (v->pause_at > 0 && v->count.due <= v->pause_at) {
+        return;
+    }
+    char digits[POLICY_COUNT_BYTES];
+    DR_AUTO(str) struct dr_str text = {};
+    dr_str_addf(&text, "this is its first run; the plan has %s items",
+                dr_policy_format_due(v->count, digits));
+    if (v->count.due > 0 && p->plan->total >= (uint64_t)v->count.due) {
+        dr_str_addf(&text, " of about %s", dr_human_count(p->plan->total, digits, sizeof digits));
+    }
+    if (p->request->age != nullptr && p->request->age->cutoff > 0) {
+        char time[POLICY_COUNT_BYTES];
+        dr_str_addf(&text, ", all from %.10s or earlier",
+                    dr_wall_text(p->request->age->cutoff, time, sizeof time));
+    }
+    v->cause = DR_POLICY_FIRST_RUN;
+    dr_copy_text(v->reason, sizeof v->reason, dr_str_text(&text));
 }
 
 /* Sets v->cause and v->reason. */
@@ -257,6 +303,18 @@ enum dr_code dr_policy_judge_size(struct dr_queue *q, const struct dr_policy *po
 {
     struct history h = {.policy = policy};
     DR_TRY(read_history(q, lineage, v->arena, &h, err));
+    const struct dr_policy_run *approved = find_approved_run(&h);
+    if (approved != nullptr && approved->allowed > 0) {
+        judge_approved(v, approved->allowed);
+        return DR_OK;
+    }
+    if (policy->approve_factor == 0) {
+        return DR_OK;
+    }
+    if (!v->has_run && approved == nullptr) {
+        judge_first(v, policy, p);
+        return DR_OK;
+    }
     const struct objections o = find_objections(&h);
     const bool is_contested = isfinite(o.excess);
     if (h.last == nullptr && !is_contested) {
@@ -269,7 +327,7 @@ enum dr_code dr_policy_judge_size(struct dr_queue *q, const struct dr_policy *po
         limit = -INFINITY; /* its size cannot show that the contested items have gone */
     }
 
-    double allowed = find_approved_items(&h);
+    double allowed = approved != nullptr ? 0 : -INFINITY; /* its items could not be counted */
     const bool has_objections = is_contested || isfinite(o.earlier);
     if (due > fmax(limit, allowed) && !has_objections) {
         /* The recent runs may have been too small to judge by. */

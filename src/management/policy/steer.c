@@ -44,7 +44,7 @@ static enum dr_code ask_for_run(const struct dr_policy_order *o, struct dr_polic
 }
 
 /* Approves or rejects what waits. An approval accepts the job. A waiting run is planned again, with
- * its child tables accepted, and may have grown by half. */
+ * its child tables accepted, and with the count that was shown as its limit. */
 static enum dr_code decide(const struct dr_policy_order *o, struct dr_policy_change *c,
                            const char *reason, struct dr_err *err)
 {
@@ -82,7 +82,7 @@ static enum dr_code decide(const struct dr_policy_order *o, struct dr_policy_cha
     }
     if (a.has_run) {
         c->run.status = DR_RUN_QUEUED;
-        c->run.allowed = c->run.planned > 0 ? c->run.planned + c->run.planned / 2 : 0;
+        c->run.allowed = c->run.planned > 0 ? c->run.planned : 0;
         c->run.approved_by = o->by;
         c->run.cause = c->run.reason = "";
     }
@@ -124,6 +124,16 @@ static enum dr_code obey(void *arg, struct dr_policy_change *c, struct dr_err *e
     return rc;
 }
 
+static enum dr_code check_file(struct dr_queue *q, struct dr_err *err)
+{
+    char wrong[DR_ERR_BYTES];
+    DR_TRY(dr_queue_policy_fact(q, POLICY_FACT_ERROR, wrong, err));
+    return wrong[0] == '\0'
+               ? DR_OK
+               : dr_fail(err, DR_REFUSED, "no run starts until the policy file is corrected: %s",
+                         wrong);
+}
+
 enum dr_code dr_policy_steer(struct dr_queue *q, const struct dr_policy_order *order, json_t **out,
                              struct dr_err *err)
 {
@@ -131,6 +141,7 @@ enum dr_code dr_policy_steer(struct dr_queue *q, const struct dr_policy_order *o
     if (out != nullptr) {
         *out = nullptr;
     }
+    DR_TRY(order->verb == DR_POLICY_RUN ? check_file(q, err) : DR_OK);
     dr_registry_compare_generation(q, order->verb != DR_POLICY_PAUSE);
     DR_TRY(dr_policy_settle(q, err));
     DR_TRY(dr_policy_change(q, order->name, &run_id, obey, (void *)order, err));

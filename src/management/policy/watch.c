@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 
 #include "base/hash.h"
+#include "base/words.h"
 #include "engine/request/reloaded.h"
 #include "management/policy/policy_private.h"
 
@@ -43,34 +44,36 @@ bool dr_policy_watch_look(struct policy_watch *w, const struct dr_policy_runner_
     w->rules = rules;
     w->wrong = why;
     w->is_missing = rc == DR_NOT_FOUND && c->path == nullptr;
+    const bool had_set = w->set != nullptr;
+    dr_policy_set_destroy(w->set);
+    w->set = set;
     if (rc == DR_OK) {
-        dr_policy_set_destroy(w->set);
-        w->set = set;
         dr_log(c->log, DR_LOG_INFO, "policies loaded", "file=%s count=%zu", set->path, set->count);
-    } else if (!w->is_missing || w->set != nullptr) {
-        dr_log_err(c->log, DR_LOG_ERROR, "the policy file is wrong; the old policies stay", &why);
+    } else if (!w->is_missing || had_set) {
+        dr_log_err(c->log, DR_LOG_ERROR, "the policy file is wrong; no run starts", &why);
     }
     return true;
 }
 
-/* Sets w->set to the policies that the same file had when it was last good, if there are any. */
-static enum dr_code recall(struct policy_watch *w, struct dr_queue *q, bool *has_any_out,
-                           struct dr_err *err)
+/* The file may have had any of its default names. */
+static bool is_beside(const char *source, const char *path)
+{
+    const char *name = strrchr(path, '/');
+    const size_t folder_bytes = name == nullptr ? 0 : (size_t)(name + 1 - path);
+    return strncmp(source, path, folder_bytes) == 0 &&
+           dr_starts_with(source + folder_bytes, "policies.");
+}
+
+/* Whether the queue has policies that should be in the file. */
+static enum dr_code find_policies(const struct policy_watch *w, struct dr_queue *q, bool *has_out,
+                                  struct dr_err *err)
 {
     struct dr_policy_rows rows = {};
-    DR_AUTO(policy_set) struct dr_policy_set *set = dr_policy_set_create();
-    const char *path = dr_policy_whole_path(set->arena, w->path);
-    DR_TRY(dr_queue_policies(q, nullptr, 0, set->arena, &rows, err));
-    for (size_t i = 0; i < rows.count; i++) {
-        const struct dr_policy_row *row = &rows.at[i];
-        *has_any_out = *has_any_out || (!row->is_removed && dr_queue_is_shared(q));
-        if (!row->is_removed && strcmp(row->source, path) == 0) {
-            DR_TRY(dr_policy_set_add_row(set, row, err));
-        }
-    }
-    if (set->count > 0) {
-        w->set = set;
-        set = nullptr;
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(POLICY_ARENA_BYTES);
+    const char *path = dr_policy_whole_path(arena, w->path);
+    DR_TRY(dr_queue_policies(q, nullptr, 0, arena, &rows, err));
+    for (const struct dr_policy_row *row = rows.at; row < rows.at + rows.count; row++) {
+        *has_out |= !row->is_removed && (dr_queue_is_shared(q) || is_beside(row->source, path));
     }
     return DR_OK;
 }
@@ -84,9 +87,12 @@ enum dr_code dr_policy_watch_publish(struct policy_watch *w,
         const struct dr_policy_sight sight = {.new_upto = dr_policy_minute_before(dr_queue_now(q))};
         return w->set == nullptr ? DR_OK : dr_policy_sync(q, w->set, &sight, err);
     }
-    DR_TRY(w->set != nullptr ? DR_OK : recall(w, q, &has_any, err));
-    const bool is_needed = !w->is_missing || has_any || (w->set != nullptr && w->set->count > 0);
-    return is_needed ? dr_policy_note_wrong_file(q, w->path, w->wrong.msg, err) : DR_OK;
+    DR_TRY(find_policies(w, q, &has_any, err));
+    if (w->is_missing && !has_any) {
+        return DR_OK;
+    }
+    w->set = w->set != nullptr ? w->set : dr_policy_set_create();
+    return dr_policy_note_wrong_file(q, w->path, w->wrong.msg, err);
 }
 
 void dr_policy_watch_fini(struct policy_watch *w)

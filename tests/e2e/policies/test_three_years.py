@@ -119,7 +119,7 @@ class Installation:
         config = {"stores": {"app": store}, "alerts": {"webhook": f"http://127.0.0.1:{self.receiver.server_port}"}}
         ages = {"maintenance": {"ages": {"queue": f"{RECORD_DAYS}d", "state": f"{RECORD_DAYS}d"}}}
         defaults = {"store": "app", "older_than": {"column": "at", "age": f"{AGE_DAYS}d", "timezone": "UTC"},
-                    "allow_scan": True, "archive_days": ARCHIVE_DAYS}
+                    "allow_scan": True, "archive_days": ARCHIVE_DAYS, "approve_above": 1000}
         policies = {name: {"table": policy.table, "schedule": f"15 3 * * {','.join(map(str, policy.week_days))}",
                            **policy.keys} for name, policy in POLICIES.items()}
         places = {"sessions": {"store": "app", "find": {"detail": "email"}}}
@@ -326,7 +326,7 @@ class Installation:
         """Not every night has something to remove."""
         for point in KILLS_IN_A_CLEANUP:
             self.night(point)
-            if not self.kills[point]:
+            while not self.kills[point] and len(self.sizes) < NIGHTS:
                 self.night(point)
 
     def lose_the_store(self):

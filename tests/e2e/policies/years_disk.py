@@ -11,9 +11,9 @@ RUNS_KEPT = 1000  # of each policy
 # The bytes of queue.db grow with its totals, and the catalog's log with each start of a daemon.
 ALWAYS_SHOWN = ("queue.db totals", "queue.db", "cluster")
 # The proof of an erasure or a legal hold is kept for good.
-# So is the certificate of a purge with children, and one bit for each pruned operation.
+# So are the audit, the certificate of a purge with children, and one bit for each pruned operation.
 PROOFS = ("queue.db erasures", "queue.db erasure_keys", "queue.db legal_holds", "certificates",
-          "queue.db pruned_numbers")
+          "queue.db pruned_numbers", "queue.db audit")
 
 
 def measure(data):

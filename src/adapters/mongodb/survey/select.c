@@ -75,7 +75,7 @@ enum dr_code mongodb_scope_lacks(struct mongodb_scope *c, const char *field, str
     if (!c->options->is_routine && !is_plausible) {
         return dr_fail_as(err, why.code, &why);
     }
-    return mongodb_scope_warn(c, dr_warning_json(DR_WARN_NOT_FOUND, json_string(why.msg)), err);
+    return mongodb_scope_warn(c, dr_warning_json(DR_WARN_MISSING_FIELD, json_string(why.msg)), err);
 }
 
 /* An array matches if one element does, which says nothing about the document as a whole. */

@@ -2,6 +2,7 @@
 /* Turns "tenant_field" and "tenant" into a query. A command line has only text, and collections may
  * disagree about the type, so the query lists every value that is written as this text. Reads only,
  * on the handle's thread. */
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,6 +10,7 @@
 #include "adapters/mongodb/cluster/cluster.h"
 #include "adapters/mongodb/survey/select_private.h"
 #include "base/json_build.h"
+#include "base/json_form.h"
 #include "data/decision.h"
 #include "data/warning.h"
 
@@ -52,37 +54,55 @@ json_t *mongodb_tenant_values(const char *text, const struct mongodb_sample *sam
     return list;
 }
 
-static enum dr_code leave_out(struct mongodb_scope *c, const char *field,
-                              const struct mongodb_sample *sample, struct dr_err *err)
+/* Whether the collection's collation takes texts for equal that are not. */
+static enum dr_code find_loose_collation(struct mongodb_scope *c, bool *is_out, struct dr_err *err)
 {
-    c->is_left_out = true;
-    return !sample->is_partial
-               ? DR_OK
-               : mongodb_scope_note(c,
-                                    json_sprintf("left out, because no sampled document has %s; "
-                                                 "--allow-scan searches all of it",
-                                                 field),
-                                    err);
+    DR_AUTO(bson) bson_t *collation = nullptr;
+    double strength = 0;
+    DR_TRY(mongodb_read_collation(c->s, &collation, err));
+    *is_out = collation != nullptr &&
+              ((mongodb_number(collation, "strength", &strength) && strength <= 2) ||
+               mongodb_is_true(collation, "numericOrdering") ||
+               strcmp(mongodb_text(collation, "alternate"), "shifted") == 0);
+    return DR_OK;
 }
 
 enum dr_code mongodb_warn_of_spellings(struct mongodb_scope *c, const struct mongodb_sample *sample,
                                        struct dr_err *err)
 {
-    DR_AUTO(bson) bson_t *collation = nullptr;
-    double strength = 0;
-    DR_TRY(sample->count[MONGODB_IS_TEXT] > 0 ? mongodb_read_collation(c->s, &collation, err)
-                                              : DR_OK);
-    if (collation != nullptr &&
-        ((mongodb_number(collation, "strength", &strength) && strength <= 2) ||
-         mongodb_is_true(collation, "numericOrdering") ||
-         strcmp(mongodb_text(collation, "alternate"), "shifted") == 0)) {
-        json_t *text = json_sprintf("the collation of %s ignores case or other differences, so a "
-                                    "tenant's value also selects other spellings",
-                                    c->s->coll.ns);
-        return mongodb_scope_warn(
-            c, dr_decision_json(DR_LOSS_SELECTS_MORE, "other-spellings", c->s->coll.ns, text), err);
+    bool is_loose = false;
+    DR_TRY(sample->count[MONGODB_IS_TEXT] > 0 ? find_loose_collation(c, &is_loose, err) : DR_OK);
+    if (!is_loose) {
+        return DR_OK;
     }
-    return DR_OK;
+    json_t *text = json_sprintf("the collation of %s ignores case or other differences, so a "
+                                "tenant's value also selects other spellings",
+                                c->s->coll.ns);
+    return mongodb_scope_warn(
+        c, dr_decision_json(DR_LOSS_SELECTS_MORE, "other-spellings", c->s->coll.ns, text), err);
+}
+
+/* A regular expression ignores the collation. The comparison beside it still uses the index. */
+static enum dr_code require_spelling(struct mongodb_scope *c, const char *field, const char *text,
+                                     struct dr_err *err)
+{
+    bool is_loose = false;
+    DR_TRY(find_loose_collation(c, &is_loose, err));
+    if (!is_loose) {
+        return DR_OK;
+    }
+    DR_AUTO(str) struct dr_str pattern = {};
+    dr_str_add(&pattern, "\\A");
+    for (const char *at = text; *at != '\0'; at++) {
+        dr_str_addf(&pattern, "%s%c", ispunct((unsigned char)*at) ? "\\" : "", *at);
+    }
+    dr_str_add(&pattern, "\\z");
+    return mongodb_scope_require(
+        c,
+        dr_json_form("{'$or':[{%s:{'$not':{'$type':'string'}}},{%s:{'$regularExpression':"
+                     "{'pattern':%s,'options':''}}}]}",
+                     field, field, dr_str_text(&pattern)),
+        err);
 }
 
 enum dr_code mongodb_scope_tenant(struct mongodb_scope *c, struct dr_err *err)
@@ -93,19 +113,18 @@ enum dr_code mongodb_scope_tenant(struct mongodb_scope *c, struct dr_err *err)
     const char *field = dr_json_get_text(c->job, "tenant_field");
     const char *text = dr_json_get_text(c->job, "tenant");
     DR_TRY(mongodb_sample_field(c->s, field, c->now_s, &sample, err));
-    if (sample.is_partial && dr_json_get_flag(c->job, "allow_scan")) {
+    if (sample.is_partial) {
         DR_TRY(mongodb_search_field(c->s, field, c->now_s, &sample, err));
     }
-    DR_TRY(mongodb_warn_of_spellings(c, &sample, err));
     if (sample.total == 0 && !c->is_named) {
-        return leave_out(c, field, &sample, err);
+        c->is_left_out = true;
+        return DR_OK;
     }
-    enum dr_code rc = DR_OK;
-    if (sample.total == 0 && !sample.is_empty && !sample.is_partial &&
-        (rc = mongodb_scope_lacks(c, field, err)) != DR_OK) {
-        return rc;
+    if (sample.total == 0 && !sample.is_empty) {
+        DR_TRY(mongodb_scope_lacks(c, field, err));
     }
-    rc = mongodb_scope_compare(
+    DR_TRY(require_spelling(c, field, text, err));
+    const enum dr_code rc = mongodb_scope_compare(
         c, field, json_pack("{s:o}", "$in", mongodb_tenant_values(text, &sample, &fitting)), err);
     c->is_misfit = sample.total > 0 && fitting == 0;
     mongodb_sample_print(&sample, seen, sizeof seen);

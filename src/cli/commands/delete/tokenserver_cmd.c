@@ -310,7 +310,7 @@ static void log_unit_warnings(const struct dr_args *a, struct dr_log *log)
 }
 
 static enum dr_code purge_watching(struct dr_cli *c, const struct given *g,
-                                   struct dr_tokenserver *purge, struct dr_err *err)
+                                   struct dr_tokenserver *purge, int *exit_out, struct dr_err *err)
 {
     struct dr_tokenserver_result result = {};
     struct hold_watch watch = {.cli = c, .url = g->database_url};
@@ -324,6 +324,7 @@ static enum dr_code purge_watching(struct dr_cli *c, const struct given *g,
     }
     DR_TRY(rc);
     c->error_source = DR_AT_NOTHING;
+    *exit_out = g->options.is_oneshot && result.failed > 0 ? DR_EXIT_BLOCKED : DR_EXIT_DONE;
     return put_result(c, &result, err);
 }
 
@@ -342,7 +343,7 @@ static enum dr_code run_purge(struct dr_cli *c, struct given *g, int *exit_out, 
     c->error_source = DR_AT_STORE;
     enum dr_code rc = dr_tokenserver_create(&g->options, log, statsd, &purge, err);
     if (rc == DR_OK) {
-        rc = purge_watching(c, g, purge, err);
+        rc = purge_watching(c, g, purge, exit_out, err);
     }
     rc = log_ending(c, log, rc, exit_out, err);
     dr_tokenserver_destroy(purge);

@@ -488,7 +488,7 @@ enum dr_code dr_cli_policy_list(struct dr_cli *c, int *exit_out, struct dr_err *
     }
     const char *wrong = dr_json_get_string(json_object_get(answer, "file"), "error");
     if (wrong[0] != '\0') {
-        dr_cli_warn("these are the policies from before: %s", wrong);
+        dr_cli_warn("no run starts until the policy file is corrected: %s", wrong);
     }
     return print_answer(c, json_incref(answer), "policies", columns, fill_policy, err);
 }

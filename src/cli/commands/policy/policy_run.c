@@ -13,6 +13,7 @@
 #include "cli/state/maintain.h"
 #include "cli/state/state.h"
 #include "cli/work/work.h"
+#include "engine/operation/question.h"
 #include "engine/operation/show.h"
 #include "engine/operation/space.h"
 #include "engine/operation/stored.h"
@@ -165,6 +166,34 @@ static enum dr_code ask_for_run(struct dr_cli *c, int64_t *id_out, struct dr_err
     return rc;
 }
 
+/* A person who is there, or has said --yes, approves a first run by confirming it. */
+static enum dr_code confirm_first_run(struct dr_cli *c, bool *is_approved_out, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *policy = nullptr;
+    *is_approved_out = false;
+    if (c->word_count == 0 || (!c->is_yes && !dr_cli_has_terminal(c))) {
+        return DR_OK;
+    }
+    DR_TRY(dr_policy_show(c->queue, c->word[0], &policy, err));
+    const json_t *approval = json_object_get(policy, "approval");
+    if (!dr_json_has_text(approval, "cause", DR_POLICY_FIRST_RUN)) {
+        return DR_OK;
+    }
+    const struct dr_policy_order order = {.verb = DR_POLICY_APPROVE,
+                                          .name = c->word[0],
+                                          .by = c->who,
+                                          .approval_id = dr_json_get_string(approval, "id")};
+    DR_AUTO(free)
+    char *what = dr_asprintf("Policy %s: %s.", order.name, dr_json_get_string(approval, "reason"));
+    DR_AUTO(free) char *target = dr_asprintf("%s@%s", order.name, order.approval_id);
+    DR_AUTO(json) json_t *question = dr_question_create(what, target);
+    dr_json_put(&question, "yes_no", json_true());
+    DR_TRY(dr_cli_need(c, DR_ROLE_ADMIN, "approving a policy's first run", err));
+    DR_TRY(dr_cli_ask(c, question, err));
+    *is_approved_out = true;
+    return dr_policy_steer(c->queue, &order, nullptr, err);
+}
+
 /* --- in a daemon ------------------------------------------------------------------------------ */
 
 enum dr_code dr_cli_policy_conclude(struct dr_cli *c, int64_t op_id, int *exit_out,
@@ -188,26 +217,38 @@ enum dr_code dr_cli_policy_conclude(struct dr_cli *c, int64_t op_id, int *exit_o
     return report(c, json_pack("[O]", run), exit_out, err);
 }
 
+/* Asks for a run, and waits until the leader has planned it. Replaces *run. */
+static enum dr_code await_plan(struct dr_cli *c, json_t **run, struct dr_err *err)
+{
+    const dr_mono_ms begin = dr_mono_now();
+    int64_t id = 0;
+    DR_TRY(ask_for_run(c, &id, err));
+    for (;;) {
+        json_decref(*run);
+        DR_TRY(read_run(c, id, run, err));
+        const bool is_pending =
+            has_status(*run, "planning") ||
+            (has_status(*run, "queued") && dr_mono_now() - begin < QUEUED_MS_MAX);
+        if (!is_pending || atomic_load(c->served->call->serve->ask_stop)) {
+            return DR_OK;
+        }
+        (void)dr_wait_ms(OWNER_POLL_MS, nullptr, nullptr);
+    }
+}
+
 /* The leader plans it, and the client follows its operation. */
 static enum dr_code run_for_client(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    const dr_mono_ms begin = dr_mono_now();
     DR_AUTO(json) json_t *run = nullptr;
-    int64_t id = 0;
+    bool is_approved = false;
     if (c->word_count == 0) {
         return dr_fail(err, DR_USAGE,
                        "--due cannot be used with a daemon, which runs due policies by itself");
     }
-    DR_TRY(ask_for_run(c, &id, err));
-    DR_TRY(read_run(c, id, &run, err));
-    while (!atomic_load(c->served->call->serve->ask_stop) &&
-           (has_status(run, "planning") ||
-            (has_status(run, "queued") && dr_mono_now() - begin < QUEUED_MS_MAX))) {
-        json_decref(run);
-        run = nullptr;
-        (void)dr_wait_ms(OWNER_POLL_MS, nullptr, nullptr);
-        DR_TRY(read_run(c, id, &run, err));
-    }
+    const bool has_answered = c->served->confirmed != nullptr; /* about the run that waits */
+    DR_TRY(has_answered ? DR_OK : await_plan(c, &run, err));
+    DR_TRY(confirm_first_run(c, &is_approved, err));
+    DR_TRY(is_approved || has_answered ? await_plan(c, &run, err) : DR_OK);
     if (!has_status(run, "running")) {
         return report(c, json_pack("[O]", run), exit_out, err);
     }
@@ -520,7 +561,11 @@ enum dr_code dr_cli_policy_run(struct dr_cli *c, int *exit_out, struct dr_err *e
     DR_TRY(dr_cli_queue(c, false, err));
     DR_TRY(dr_cli_log(c, DR_LOG_WARN, err));
     DR_AUTO(session) struct session s = {.c = c, .mine = json_array()};
+    bool is_approved = false;
     DR_TRY(run_set(&s, set, exit_out, err));
+    atomic_store(&c->stop->is_graceful, false); /* so that Ctrl-C ends a question */
+    DR_TRY(confirm_first_run(c, &is_approved, err));
+    DR_TRY(is_approved ? run_set(&s, set, exit_out, err) : DR_OK);
     DR_AUTO(json) json_t *runs = json_array();
     for (size_t i = 0; i < json_array_size(s.mine); i++) {
         json_t *run = nullptr;

@@ -328,8 +328,11 @@ enum dr_code dr_cli_cleanup_named(struct dr_cli *c, uint32_t what, int *exit_out
     dr_cleanup_ages_default(&ages);
     if (dr_args_has(c->args, "older-than") &&
         dr_parse_duration_ms(dr_args_text(c->args, "older-than", ""), &age_ms)) {
-        ages = (struct dr_cleanup_ages){
-            .clusters = age_ms, .groups = age_ms, .queue = age_ms, .state = age_ms};
+        ages = (struct dr_cleanup_ages){.clusters = age_ms,
+                                        .groups = age_ms,
+                                        .queue = age_ms,
+                                        .state = age_ms,
+                                        .includes_audit = true};
     }
     const enum dr_code rc = run_cleanup(c, what, &ages, &done, err);
     if (!c->is_dry_run) {

@@ -59,12 +59,13 @@ static enum dr_code remove_trace(struct dr_queue *q, const struct trace *t, dr_w
     return rc;
 }
 
-enum dr_code dr_queue_forget_traces(struct dr_queue *q, dr_wall_ms before, bool is_dry_run,
-                                    struct dr_queue_traces *out, struct dr_err *err)
+enum dr_code dr_queue_forget_traces(struct dr_queue *q, dr_wall_ms before, bool with_audit,
+                                    bool is_dry_run, struct dr_queue_traces *out,
+                                    struct dr_err *err)
 {
     uint64_t *const count[] = {&out->audits, &out->rollbacks, &out->heartbeats};
     *out = (struct dr_queue_traces){};
-    for (size_t i = 0; i < sizeof traces / sizeof traces[0]; i++) {
+    for (size_t i = with_audit ? 0 : 1; i < sizeof traces / sizeof traces[0]; i++) {
         DR_TRY(is_dry_run ? count_trace(q, &traces[i], before, count[i], err)
                           : remove_trace(q, &traces[i], before, count[i], err));
     }

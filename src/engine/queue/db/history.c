@@ -6,6 +6,7 @@
 
 #include "base/json_build.h"
 #include "base/str.h"
+#include "data/literals.h"
 #include "engine/queue/db/queue_private.h"
 
 /* Runs a statement about the list ?1, whose rows `take` puts into a new object. */
@@ -24,6 +25,7 @@ static void take_details(struct queue_statement *st, void *by_id)
         json_pack("{s:I, s:I, s:b, s:o*}", "late", (json_int_t)dr_q_number(st, 1), "held",
                   (json_int_t)dr_q_number(st, 2), "empties", dr_q_number(st, 4) != 0, "job",
                   json_loads(dr_q_text(st, 3), 0, nullptr));
+    dr_literals_note(DR_LITERALS_OF_JOBS, dr_q_text(st, 3));
     (void)json_object_update_new(dr_q_member_of_row(by_id, st, json_object), details);
 }
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/json_build.h"
+#include "data/literals.h"
 #include "engine/queue/db/queue_private.h"
 
 struct hold_work {
@@ -142,6 +143,7 @@ static void take_hold(struct queue_statement *st, void *arg)
                                            .released_by = dr_q_text(st, END_BY),
                                            .released_at = dr_q_number(st, END_AT),
                                            .release_reason = dr_q_text(st, END_REASON)});
+    dr_literals_note(DR_LITERALS_OF_HOLDS, dr_q_text(st, SELECTION));
 }
 
 enum dr_code dr_queue_legal_holds(struct dr_queue *q, bool with_released,

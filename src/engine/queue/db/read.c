@@ -8,8 +8,10 @@
 #include <text/engine/queue/db/sql/operations.sql.h>
 
 #include "base/str.h"
+#include "data/literals.h"
 #include "engine/queue/db/queue_private.h"
 #include "engine/queue/history.h"
+#include "engine/queue/literals.h"
 #include "engine/request/tier.h"
 
 enum { COUNTS_AT = 26, ATOMIC_AT = COUNTS_AT + DR_S_COUNT, CAUSES_AT = ATOMIC_AT + 5 };
@@ -250,6 +252,7 @@ enum dr_code dr_queue_steps(struct dr_queue *q, int64_t op_id, enum dr_step_stat
                             int64_t after, struct dr_step *step, uint32_t max, uint32_t *count_out,
                             struct dr_err *err)
 {
+    dr_queue_note_literals(q, op_id);
 #define STEPS                                                                                      \
     "SELECT id, op_id, kind, status, stage, priority, wait_for_id, rollback_wait_for_id, tries,"   \
     " estimated, " QUEUE_DONE_OF_S ", undone, created_at, updated_at, next_attempt_at,"            \
@@ -302,6 +305,7 @@ enum dr_code dr_queue_slice(struct dr_queue *q, int64_t op_id, uint64_t n, char 
 static void fill_texts(struct queue_statement *st, void *row)
 {
     char ***out = row;
+    dr_literals_note(DR_LITERALS_OF_JOBS, dr_q_text(st, 0));
     for (int i = 0; i < 3; i++) {
         if (out[i] != nullptr && !dr_q_is_null(st, i)) {
             *out[i] = dr_strdup(dr_q_text(st, i));
@@ -324,6 +328,14 @@ enum dr_code dr_queue_texts(struct dr_queue *q, int64_t op_id, char **request_js
     DR_TRY(dr_q_page(&q->r, (struct queue_page){fill_texts, out, sizeof out, 1, &count}, err, sql,
                      "i", op_id));
     return count > 0 ? DR_OK : dr_fail(err, DR_NOT_FOUND, "there is no operation %" PRId64, op_id);
+}
+
+void dr_queue_note_literals(struct dr_queue *q, int64_t op_id)
+{
+    if (dr_literals_is_recording(DR_LITERALS_OF_JOBS)) {
+        DR_UNUSED const enum dr_code ignored =
+            dr_queue_texts(q, op_id, nullptr, nullptr, nullptr, nullptr);
+    }
 }
 
 enum dr_code dr_queue_version(struct dr_queue *q, uint64_t *version_out, struct dr_err *err)

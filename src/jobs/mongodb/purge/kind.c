@@ -38,6 +38,16 @@ static enum dr_code split_tenant(struct dr_draft *d, const char *text, struct dr
     return dr_json_set(d->job, "tenant", json_string(text + bytes + 1), err);
 }
 
+enum dr_code dr_mongodb_purge_adopt(struct dr_draft *d, const char *tenant, struct dr_err *err)
+{
+    if (json_object_get(d->given, "tenant-row") != nullptr) {
+        return dr_fail(err, DR_USAGE, "--tenant-row applies only to SQL");
+    }
+    DR_TRY(dr_json_set(d->job, "kind", json_string("mongodb.purge"), err));
+    DR_TRY(dr_json_set(d->job, "allow_scan", json_true(), err)); /* as it does on SQL */
+    return split_tenant(d, tenant, err);
+}
+
 /* An age with only its field and type is written with "field" beside "older_than". */
 static enum dr_code separate_age(json_t *job, struct dr_err *err)
 {

@@ -34,7 +34,10 @@ enum dr_code dr_mongodb_purge_plan(struct dr_plan *p, struct dr_err *err)
         describe_collection(p, name, facts);
     }
     for (struct dr_warning *w = dr_warnings_first(p->warnings); w != nullptr; w = w->next) {
-        w->code = w->code == DR_WARN_NOT_FOUND ? dr_warning_of_missing_field(p->request) : w->code;
+        const bool is_absent = w->code == DR_WARN_NOT_FOUND || w->code == DR_WARN_MISSING_FIELD;
+        if (is_absent && dr_warning_of_missing_field(p->request) == DR_WARN_NOT_YET_FOUND) {
+            w->code = DR_WARN_NOT_YET_FOUND;
+        }
     }
     return dr_mongodb_drop_plan(p, err);
 }

@@ -180,6 +180,15 @@ static void print_procedure(const struct promote_question *q, const char *key, s
                 PROMOTE_RECEIPT, drover, drover, dr_str_text(&baseline));
 }
 
+static void tell_of_whole_log(const struct promote_question *q, struct dr_str *out)
+{
+    dr_str_add(out,
+               "the Raft state has no trace of the promotion, as after a restore from a storage "
+               "snapshot. A new peer would get other shard numbers. Stop all peers, and run: ");
+    add_command(q, out);
+    dr_str_add(out, " --storage DIR ...");
+}
+
 static void print(const struct promote_question *q, const json_t *result, bool is_custom,
                   struct dr_str *out)
 {
@@ -200,11 +209,9 @@ static void print(const struct promote_question *q, const json_t *result, bool i
     if (!is_custom) {
         dr_str_add(out, "clients: " PROMOTE_CLIENTS "\nsnapshots: " PROMOTE_SNAPSHOTS "\n");
     } else if (!dr_json_get_flag(result, "log_is_cut")) {
-        dr_str_add(out, "warning: the Raft state has no trace of the promotion, as after a restore "
-                        "from a storage snapshot. A new peer would then get other shard numbers. "
-                        "Before you add one, stop all peers, and run:\n  ");
-        add_command(q, out);
-        dr_str_add(out, " --storage DIR ...\n");
+        dr_str_add(out, "warning: ");
+        tell_of_whole_log(q, out);
+        dr_str_addc(out, '\n');
     }
     dr_str_addc(out, '\n');
     if (is_custom && !has_seen_all(result)) {
@@ -229,6 +236,11 @@ enum dr_code promote_ask_cluster(const struct promote_question *q, json_t **out,
     DR_TRY(promote_survey_cluster(q, &result, err));
     const bool is_custom = strcmp(dr_json_get_string(result, "method"), "custom") == 0;
     DR_TRY(is_custom ? verify(q, result, &points, err) : check(q, result, &points, err));
+    if (is_custom && q->is_verify && !dr_json_get_flag(result, "log_is_cut")) {
+        DR_AUTO(str) struct dr_str why = {};
+        tell_of_whole_log(q, &why);
+        return dr_fail(err, DR_REFUSED, "%s", dr_str_text(&why));
+    }
     if (json_object_update_new(result,
                                json_pack("{s:s, s:s, s:O, s:I, s:I}", "result",
                                          !is_custom             ? "ready"

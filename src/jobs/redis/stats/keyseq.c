@@ -59,6 +59,8 @@ static void read_rules(struct dr_jr *r, struct dr_keyseq *s)
     s->version = (uint32_t)version;
     s->takes_overlapping = version == 1;
     (void)dr_jr_bool(r, "overlapping", false, &s->takes_overlapping);
+    s->takes_totals = true; /* as in the jobs that were stored without this key */
+    (void)dr_jr_bool(r, "service_totals", false, &s->takes_totals);
 }
 
 static enum dr_code read_lists(const json_t *job, const char *path, struct dr_keyseq *s,
@@ -135,7 +137,7 @@ static uint64_t multiply(uint64_t a, uint64_t b)
 
 static void count_section(const struct dr_keyseq *s, struct keyseq_section *sec)
 {
-    for (uint32_t i = 0; s->has_period && i < sec->period_count; i++) {
+    for (uint32_t i = 0; s->has_period && !sec->is_left_out && i < sec->period_count; i++) {
         sec->per_stem += s->periods[sec->period[i]];
     }
     sec->per_service = sec->per_stem;

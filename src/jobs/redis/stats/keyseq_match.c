@@ -128,7 +128,7 @@ static bool is_selected(const struct dr_keyseq *s, const struct keyseq_section *
             return false;
         }
     }
-    return is_in_period(s, p, start);
+    return !sec->is_left_out && is_in_period(s, p, start);
 }
 
 enum dr_key_kind dr_keyseq_classify(const struct dr_keyseq *s, const char *key, size_t bytes)

@@ -44,6 +44,7 @@ struct keyseq_section {
     uint32_t dim[KEYSEQ_DIMS_MAX]; /* lists, in the order of the path */
     uint32_t period_count;
     enum dr_period period[KEYSEQ_PERIODS];
+    bool is_left_out;     /* the totals of a service of which only some callers are named */
     uint64_t per_stem;    /* keys of one combination of values: the sum over the periods */
     uint64_t per_service; /* keys of one service */
 };
@@ -53,6 +54,7 @@ struct dr_keyseq {
     uint32_t version;       /* of the selection rules; see keyseq.h */
     bool takes_all_services;
     bool takes_overlapping; /* eternity and buckets partly outside the period are selected */
+    bool takes_totals;
     uint32_t list_count;
     struct keyseq_list list[KEYSEQ_LISTS_MAX];
     uint32_t section_count;

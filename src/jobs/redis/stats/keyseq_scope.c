@@ -15,6 +15,11 @@ static bool has_dimension(const struct keyseq_section *sec, uint32_t list)
     return false;
 }
 
+static bool is_total(const struct keyseq_section *sec)
+{
+    return !has_dimension(sec, LIST_APPLICATION) && !has_dimension(sec, LIST_USER);
+}
+
 static bool is_used(const struct dr_keyseq *s, uint32_t list)
 {
     for (uint32_t i = 0; i < s->section_count; i++) {
@@ -58,6 +63,9 @@ void dr_keyseq_set_scope(struct dr_keyseq *s)
     for (uint32_t i = 0; i < s->list_count; i++) {
         s->list[i].is_open = is_open(s, i);
     }
+    for (uint32_t i = 0; i < s->section_count; i++) {
+        s->section[i].is_left_out = !s->takes_totals && is_total(&s->section[i]);
+    }
     for (unsigned p = 0; s->has_period && p < KEYSEQ_PERIODS; p++) {
         select_buckets(s, (enum dr_period)p);
     }
@@ -92,7 +100,7 @@ bool dr_keyseq_has_service_totals(const struct dr_keyseq *s)
 {
     for (uint32_t i = 0; i < s->section_count; i++) {
         const struct keyseq_section *sec = &s->section[i];
-        if (!has_dimension(sec, LIST_APPLICATION) && !has_dimension(sec, LIST_USER)) {
+        if (is_total(sec) && !sec->is_left_out) {
             return true;
         }
     }

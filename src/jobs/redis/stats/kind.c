@@ -26,6 +26,8 @@ static const struct dr_option options[] = {
      .shown = 2, .traits = DR_KEY_SELECTS},
     {"overlapping", nullptr, "also lifetime totals and buckets that reach outside the period",
      DR_OPT_FLAG, .key = "overlapping", .traits = DR_KEY_SELECTS},
+    {"service-totals", nullptr, "with --application or --user: also the service's own totals",
+     DR_OPT_FLAG, .key = "service_totals", .traits = DR_KEY_SELECTS},
     {"marked", nullptr, "the services of the marked set, found by a scan", DR_OPT_FLAG,
      .key = "marked", .shown = 1, .traits = DR_KEY_PLAIN | DR_KEY_READ,
      .at = offsetof(struct dr_redis_stats, marked)},
@@ -71,8 +73,9 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
     return dr_redis_join_urls(d, err);
 }
 
-static const char *const body_keys[] = {"applications", "metrics",     "users",        "from",
-                                        "to",           "overlapping", "deletejobdef", nullptr};
+static const char *const body_keys[] = {"applications",   "metrics",      "users",
+                                        "from",           "to",           "overlapping",
+                                        "service_totals", "deletejobdef", nullptr};
 static const char *const sender_keys[] = {"kind", "services", "applications", "metrics", "users",
                                           "from", "to",       "deletejobdef", nullptr};
 
@@ -82,6 +85,7 @@ static const struct dr_form_route route = {
     .name = "deleteServiceStats",
     .other_path = "/internal/services/{id}/stats", /* where 3scale's clients send it */
     .other_name = "deleteServiceStatsAs3scale",
+    .other_flag = "service_totals",
     .config_key = "redis_stats",
     .id_key = "services",
     .body_keys = body_keys,

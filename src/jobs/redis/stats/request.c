@@ -123,9 +123,9 @@ static void copy_services(struct dr_request *r, const struct dr_keyseq *seq)
 /* The keys that the sequence reads are only noted as known here. */
 static void note_keys(struct dr_jr *jr, struct dr_request *r)
 {
-    static const char *const keys[] = {"services",   "applications",  "metrics", "users",
-                                       "layout",     "from",          "to",      "overlapping",
-                                       "planned_on", DR_STATS_WRAPPER};
+    static const char *const keys[] = {
+        "services", "applications", "metrics",    "users",          "layout",        "from",
+        "to",       "overlapping",  "planned_on", "service_totals", DR_STATS_WRAPPER};
     bool must_exist = false;
     uint64_t version = 0;
     const json_t *value = nullptr;
@@ -154,10 +154,23 @@ static void spell_out_ids(json_t *job)
     }
 }
 
+/* 3scale's clients delete a service by sending its applications in several requests, so theirs take
+ * the totals too. A stored job has its version, and keeps its meaning. */
+static bool means_only_callers(const json_t *job)
+{
+    return json_object_get(job, "service_totals") == nullptr &&
+           json_object_get(job, DR_STATS_WRAPPER) == nullptr &&
+           json_object_get(job, DR_KEYSEQ_VERSION_KEY) == nullptr &&
+           dr_json_get_length(job, "applications") + dr_json_get_length(job, "users") > 0;
+}
+
 static enum dr_code read_selection(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     DR_AUTO(keyseq) struct dr_keyseq *seq = nullptr;
     r->json = json_deep_copy(jr->object);
+    if (means_only_callers(r->json)) {
+        DR_TRY(dr_json_set(r->json, "service_totals", json_false(), err));
+    }
     DR_TRY(dr_redis_stats_unwrap(r->json, jr->path, err));
     spell_out_ids(r->json);
     DR_TRY(dr_json_set(r->json, DR_KEYSEQ_VERSION_KEY, json_integer(DR_KEYSEQ_VERSION), err));
