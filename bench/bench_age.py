@@ -35,7 +35,8 @@ class Installation:
             stack.callback(state.stop)
             shared = state, {"AWS_ENDPOINT_URL": f"http://127.0.0.1:{bucket.server_port}", "AWS_REGION": "us-east-1",
                              "AWS_ACCESS_KEY_ID": "bench", "AWS_SECRET_ACCESS_KEY": "bench",
-                             "AWS_EC2_METADATA_DISABLED": "true", "DROVER_ARCHIVE": "s3://drover/bench"}
+                             "AWS_EC2_METADATA_DISABLED": "true", "DROVER_ARCHIVE": "s3://drover/bench",
+                             "DROVER_KEY_FILE": "none"}
         self.site = LongHistory(program, folder, POLICIES, shared)
         self.site.grow(operations // POLICIES - NIGHTS_TODAY, NIGHTS_TODAY)
         indexing_ms, _ = self.command("status --totals")

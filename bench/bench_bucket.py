@@ -23,7 +23,7 @@ def contest(kind: str, program: str, top: str, rows: int, rounds: int) -> None:
     costs: dict[tuple[str, str], list[Cost]] = {(work, place): [] for work in ("purge", "rollback") for place in PLACES}
 
     def purge(url: str) -> float:
-        drover(program, db, top, "--archive", url)
+        drover(program, db, top, "--archive", url, "--key-file", "none")
         return 0
 
     try:

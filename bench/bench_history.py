@@ -50,7 +50,8 @@ class Installation:
     def start(self) -> None:
         log = self.folder / "log"
         with log.open("w") as file:
-            self.daemon = subprocess.Popen([self.program, "serve", "--listen", "127.0.0.1:0", "--no-catalog"],
+            self.daemon = subprocess.Popen([self.program, "serve", "--listen", "127.0.0.1:0", "--no-catalog",
+                                            "--allow-anonymous"],
                                            env=self.env, stdout=file, stderr=file)
         until(lambda: self.daemon.poll() is not None or "serving" in log.read_text())
         if not (port := re.search(r'port\W+(\d+)', log.read_text())):

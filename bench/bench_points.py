@@ -47,6 +47,7 @@ def cluster(drover: str, compare_seconds: int) -> Iterator[str]:
             address = free_address()
             peer = peers.enter_context(subprocess.Popen(
                 [drover, "serve", "--data", f"{top}/{number}", "--listen", address, "--raft-listen", free_address(),
+                 "--allow-anonymous",
                  "--raft-id", number, *(["--join", urls[0]] if urls else ["--bootstrap"])],
                 env={**os.environ, "DROVER_COMPARE_SECONDS": str(compare_seconds)},
                 stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))

@@ -15,6 +15,7 @@ POLICY = """  policy-{n}:
     where: tenant = {n}
     older_than: {{column: expires, age: 30d, type: seconds}}
     schedule: "{minute} {hour} * * *"
+    approve_above: 1000
     timezone: UTC
     run_time: 2h
     max_items: 5M
@@ -33,7 +34,7 @@ def processor_seconds(pid: int) -> float:
 
 
 def idle_percent(program: str, data: pathlib.Path, seconds: int) -> float:
-    with subprocess.Popen([program, "--data", data, "serve", "--listen", "127.0.0.1:0"],
+    with subprocess.Popen([program, "--data", data, "serve", "--listen", "127.0.0.1:0", "--allow-anonymous"],
                           stderr=subprocess.DEVNULL) as daemon:
         time.sleep(SETTLE_SECONDS)
         before = processor_seconds(daemon.pid)

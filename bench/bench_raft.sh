@@ -84,7 +84,7 @@ http_rate() {
         number=$1 port=$2 raft=$3
         shift 3
         "$build/drover" serve --data "$dir/drover/$number" --listen "127.0.0.1:$port" \
-            --raft-listen "127.0.0.1:$raft" --raft-id "$number" "$@" \
+            --raft-listen "127.0.0.1:$raft" --raft-id "$number" --allow-anonymous "$@" \
             --peer-token-file "$dir/drover/peer.token" >"$dir/drover/$number.log" 2>&1 &
         pids="$pids $!"
         tries=0

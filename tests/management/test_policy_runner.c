@@ -129,7 +129,9 @@ static void rival_runners_give_a_due_time_one_run(void **state)
     (void)state;
     assert_non_null(mkdtemp(dir));
     (void)snprintf(path, sizeof path, "%s/policies.yaml", dir);
-    dr_str_add(&text, "defaults: {table: t, where: a = 1, schedule: '@daily'}\npolicies:\n");
+    dr_str_add(
+        &text,
+        "defaults: {table: t, where: a = 1, schedule: '@daily', approve_above: 1000}\npolicies:\n");
     for (int i = 0; i < POLICIES; i++) {
         dr_str_addf(&text, "  p%d: {store: 'sqlite:absent%d.db'}\n", i, i % 2);
     }

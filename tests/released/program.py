@@ -6,7 +6,7 @@ import os
 import pathlib
 import tempfile
 
-from harness import ask, run_command, running, until
+from harness import ask, run_command, running, until, with_access
 
 HERE = pathlib.Path(__file__).resolve().parent
 LIMIT_S = 180
@@ -98,7 +98,7 @@ class Drover:
 
     @contextlib.contextmanager
     def serve(self, port, *words):
-        with self.background("serve", "--listen", f"127.0.0.1:{port}", *words) as process:
+        with self.background("serve", "--listen", f"127.0.0.1:{port}", *with_access(words)) as process:
             def is_ready():
                 assert process.poll() is None, (self.folder / "drover.log").read_text()
                 return request(port, "GET", "/readyz")[0] == 200

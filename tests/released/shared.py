@@ -132,6 +132,7 @@ def migrate(drover, url):
     data, name = drover.folder / "drover-data", drover.folder.name[:20]
     drover.env |= servers.s3() | {"DROVER_STATE": f"{servers.state().url}?schema={name}",
                                   "DROVER_ARCHIVE": f"s3://drover/{name}"}
+    drover.env.setdefault("DROVER_KEY_FILE", "none")
     if "://" in url:
         drover.write("drover-data/drover.json", json.dumps({"stores": {"shop": {"url": url}}}))
     same("stores without a login", drover.json("state", "migrate", "--yes")["needs_login"], [])

@@ -8,7 +8,8 @@ import pathlib
 import sqlite3
 
 from ports import reserve_port
-from harness import DROVER, ask_json, check_same, listening, run_command, run_each, scratch_folder, truth, wait_for
+from harness import (DROVER, ask_json, check_same, listening, run_command, run_each, scratch_folder, truth, wait_for,
+                     with_access)
 
 
 class Checks:
@@ -49,7 +50,7 @@ class Folder:
     def daemon(self, *words):
         """Yields its port. Its log is serve.log."""
         port = reserve_port()
-        command = [self.program, "serve", "--listen", f"127.0.0.1:{port}", *words]
+        command = [self.program, "serve", "--listen", f"127.0.0.1:{port}", *with_access(words)]
         with open(self.path / "serve.log", "a") as log, listening(command, port, cwd=self.path, env=self.env,
                                                                   stderr=log):
             yield port

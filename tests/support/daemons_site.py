@@ -69,7 +69,7 @@ class Machine:
 
     def start(self, *args):
         """Returns once it has joined."""
-        self.launch(*(args or ("serve", "--listen", "127.0.0.1:0")))
+        self.launch(*(args or ("serve", "--listen", "127.0.0.1:0", "--allow-anonymous")))
         until(lambda: self.process.poll() is not None or self.process.pid in self.site.live_pids())
         assert self.process.poll() is None, self.log.read_text()
         return self

@@ -316,11 +316,17 @@ def listening(command, port, **options):
             process.wait()
 
 
+def with_access(words):
+    """The options of a daemon that needs no token, unless they name a file of tokens."""
+    return list(words) if any(str(word).startswith("--tokens") for word in words) else [*words, "--allow-anonymous"]
+
+
 @contextlib.contextmanager
 def serving(*words, **options):
     """Yields the process of `drover serve`, with its `port` and `url`."""
     port = reserve_port()
-    with listening([DROVER, "serve", "--listen", f"127.0.0.1:{port}", *words], port, **options) as process:
+    command = [DROVER, "serve", "--listen", f"127.0.0.1:{port}", *with_access(words)]
+    with listening(command, port, **options) as process:
         process.port, process.url = port, f"http://127.0.0.1:{port}"
         yield process
 

@@ -87,7 +87,7 @@ class LongHistory:
             self.state = PostgresState(database)
         self.configure(maintenance={"daily_at": "off", "weekly_at": "off", "expire_archives": True})
         rules = {f"old-{table}": {"store": "shop", "table": table, "where": "is_old = 1", "allow_scan": True,
-                                  "schedule": "0 3 1 1 *"} for table in self.tables}
+                                  "approve_above": 1000, "schedule": "0 3 1 1 *"} for table in self.tables}
         (self.data / "policies.yaml").write_text(json.dumps({"policies": rules}))
         for table in (*self.tables, RARE_TABLE):
             self.shop.query(f"CREATE TABLE {table} (id INTEGER PRIMARY KEY, is_old INTEGER)")
@@ -109,7 +109,8 @@ class LongHistory:
     @contextlib.contextmanager
     def serving(self):
         port = reserve_port()
-        with listening([self.program, "serve", "--listen", f"127.0.0.1:{port}", "--no-catalog"], port,
+        with listening([self.program, "serve", "--listen", f"127.0.0.1:{port}", "--no-catalog",
+                        "--allow-anonymous"], port,
                        env=self.env) as daemon:
             daemon.port = port
             yield daemon

@@ -115,7 +115,8 @@ class Qdrant:
             os.makedirs(folder, exist_ok=True)
             self.daemon = subprocess.Popen(
                 [drover, "serve", "--data", folder, "--listen", f"{HOST}:{self.port}", "--raft-listen",
-                 f"{HOST}:{reserve_port()}", "--bootstrap"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+                 f"{HOST}:{reserve_port()}", "--bootstrap", "--allow-anonymous"],
+                stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
             wait_until(lambda: self.call("GET", "/cluster")["raft_info"]["leader"], "the daemon")
         self.front = QuietServer((HOST, reserve_port()), Front)
         self.front.qdrant = self

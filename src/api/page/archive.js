@@ -139,7 +139,7 @@ function tablesCard(id, tables, chosen) {
 const notice = (state, ...text) => h('p.card.empty', {'data-state': state}, text);
 
 export const roleNotice = () => (session.name === 'api:loopback'
-  ? notice('no-role', 'This daemon has no tokens, so it does not show rows. Start it with ', h('code', '--allow-rows'), '.')
+  ? notice('no-role', 'This daemon needs no token, so it does not show rows. Start it with ', h('code', '--allow-rows'), '.')
   : notice('no-role', 'Reading rows needs a token with the role ', h('code', `${session.role}+rows`), '.'));
 
 async function archiveOf(op, query) {

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "archive/keys/keys.h"
 #include "archive/remote/remote.h"
 #include "base/fault.h"
 #include "base/json_build.h"
@@ -83,6 +84,17 @@ static bool has_archive(const struct dr_op *op)
     return op->archive_until != 0 && !op->is_archive_expired && op->started_at != 0;
 }
 
+static enum dr_code refuse_plain(void *arg, const struct dr_op *op, struct dr_err *err)
+{
+    if (!has_archive(op) || dr_uid_is_encrypted(op->uid)) {
+        return DR_OK;
+    }
+    return dr_fail(err, DR_REFUSED,
+                   "the archive of operation %lld is not encrypted, so whoever can read the bucket "
+                   "could read its rows; let it expire first, or give --key-file none",
+                   (long long)op->id);
+}
+
 static enum dr_code take_stock(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     struct stock *s = arg;
@@ -144,6 +156,7 @@ static enum dr_code run_stages(struct stock *s, struct dr_queue_migration *moved
         DR_TRY(dr_queue_migrate(m->from, m->to, moved, err));
     }
     DR_TRY(dr_remote_check(m->archive_url, err));
+    DR_TRY(dr_keyring_settings().is_off ? DR_OK : dr_each_op(m->from, refuse_plain, nullptr, err));
     if (!m->is_dry_run) {
         DR_TRY(upload_archives(s, err));
     }

@@ -32,7 +32,7 @@ config:
     threads: {<<: *whole, minimum: 1, maximum: 256, description: concurrent steps in this process (default 4)}
     log_level: {<<: *text, enum: [error, warn, info, debug], description: by default info for a daemon and otherwise warn}
     log_file: {<<: *text, description: append the log to this file}
-    allowed_hosts: {<<: *texts, description: further host names of a daemon without tokens}
+    allowed_hosts: {<<: *texts, description: further host names of an anonymous daemon}
     allow_rows: {<<: *flag, description: let an anonymous daemon serve rows}
     named_stores_only: {<<: *flag, description: "false lets tokens below admin name any URL or file, and true only stores by their names"}
     encryption:

@@ -46,6 +46,7 @@ def begin(db, columns="id int PRIMARY KEY, v varchar(20)", values="n, 'x'"):
     """A new table and a new prefix. Returns the table's name and its rows."""
     table = f"t{next(numbers)}"
     os.environ["DROVER_ARCHIVE"] = f"s3://drover/{db.kind}-{table}"
+    os.environ["DROVER_KEY_FILE"] = "none"
     db.fill(table, columns, values)
     return table, db.rows(table)
 

@@ -73,7 +73,7 @@ class Site:
     def serve(self):
         """From here on, commands go to a daemon."""
         address = f"127.0.0.1:{reserve_port()}"
-        self.start(f"serve --no-catalog --allow-rows --listen {address}", out=subprocess.DEVNULL)
+        self.start(f"serve --no-catalog --allow-anonymous --allow-rows --listen {address}", out=subprocess.DEVNULL)
         self.env |= {"DROVER_SERVER": f"http://{address}", "DROVER_DATA": f"{self.folder}/client"}
         self.run("status --server-wait 2m")
 
@@ -84,7 +84,8 @@ class Site:
         self.sql("ALTER TABLE events ADD at TIMESTAMP DEFAULT '2001-01-01 00:00:00'")
         (self.folder / "policies.yaml").write_text(json.dumps({"policies": {"old": {
             "store": f"sqlite:{self.folder}/app.db", "table": "events", "older_than": {"column": "at", "age": "1d"},
-            "allow_scan": True, "max_items": 1000, "where": "id <= 20", "schedule": "@yearly", **more}}}))
+            "allow_scan": True, "max_items": 1000, "where": "id <= 20", "approve_above": 1000, "schedule": "@yearly",
+                                                                                    **more}}}))
         self.env["DROVER_POLICIES"] = f"{self.folder}/policies.yaml"
 
     def interrupt(self):

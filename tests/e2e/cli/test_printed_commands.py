@@ -256,7 +256,8 @@ def a_written_map_names_the_command_that_reviews_it(s):
 @case
 def the_name_of_a_policy_is_quoted(s):
     name, command = "Ann's old mail", rf"policy resume {WORD}"
-    policy = {"store": f"sqlite:{s.folder}/app.db", "table": "events", "where": "id <= 5", "schedule": "@yearly"}
+    policy = {"store": f"sqlite:{s.folder}/app.db", "table": "events", "where": "id <= 5", "approve_above": 1000,
+              "schedule": "@yearly"}
     policies = ("--policies", s.write("my policies.json", {"policies": {name: policy}}))
     s.there("policy", "pause", name, *policies)
     s.paste(s.there("policy", "run", name, *policies, code=REFUSED), command)

@@ -238,7 +238,8 @@ def a_quiet_policy_tells_of_rows_that_stay(s):
     s.sql("INSERT INTO old VALUES (1, '2001-01-01'), (2, '2001-01-01'), (3, '2999-01-01')")
     s.sql("INSERT INTO child VALUES (1)")
     policy = {"store": f"sqlite:{s.folder}/app.db", "table": "old",
-              "older_than": {"column": "at", "age": "30d"}, "allow_scan": True, "schedule": "@daily"}
+              "older_than": {"column": "at", "age": "30d"}, "allow_scan": True, "approve_above": 1000,
+              "schedule": "@daily"}
     (s.folder / "data").mkdir(exist_ok=True)
     (s.folder / "data/policies.yaml").write_text(json.dumps({"policies": {"p": policy}}))
 

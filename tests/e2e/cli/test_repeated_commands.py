@@ -235,7 +235,8 @@ def updates_and_files_of_statements_refuse_their_repeat(db):
 
 @case("sqlite")
 def a_policy_supersedes_nothing_before_it_has_done_the_work(db):
-    db.write("policies.yaml", {"policies": {"old": {**db.job_of(max_items=1000), "schedule": "@daily"}}})
+    db.write("policies.yaml", {"policies": {"old": {**db.job_of(max_items=1000), "approve_above": 1000,
+                                                    "schedule": "@daily"}}})
     db.kill()
     db.sql("UPDATE t SET at = '2001-01-01'")
     db.drover("policy", "run", "old", fault="worker.leased=kill", code=KILLED)
@@ -244,7 +245,8 @@ def a_policy_supersedes_nothing_before_it_has_done_the_work(db):
 
 @case("sqlite")
 def a_policy_and_a_command_supersede_each_other(db):
-    db.write("policies.yaml", {"policies": {"old": {**db.job_of(max_items=1000), "schedule": "@daily"}}})
+    db.write("policies.yaml", {"policies": {"old": {**db.job_of(max_items=1000), "approve_above": 1000,
+                                                    "schedule": "@daily"}}})
     db.kill()
     db.drover("policy", "run", "old")
     assert db.is_superseded(1)
@@ -288,7 +290,8 @@ def ctrl_c_pauses_what_a_daemon_does_for_the_command(db):
         same((status["status"], status["steps"]["leased"]), ("paused", 0))
 
     db.write("policies.yaml", {"policies": {"old": {
-        **db.job_of(max_items=1000), "schedule": "@yearly", "tuning": {"rate": 5, "batch_items_max": 2}}}})
+        **db.job_of(max_items=1000), "approve_above": 1000, "schedule": "@yearly", "tuning": {"rate": 5,
+                                                                                              "batch_items_max": 2}}}})
     job = db.write("job.json", db.job_of(tuning={"rate": 5, "batch_items_max": 2, "throttle_rollback": True}))
     with db.daemon() as daemon:
         for op, place in (1, ("--data", db.data)), (3, ("--server", daemon.url)):

@@ -58,7 +58,8 @@ class Folder(Site):
 
     def write_policies(self):
         self.write("policies.yaml", {"policies": {
-            table: {"store": self.url, "table": table, "where": "id > 1", "schedule": "@daily", "allow_scan": True,
+            table: {"store": self.url, "table": table, "where": "id > 1", "approve_above": 1000, "schedule": "@daily",
+                    "allow_scan": True,
                     "max_items": 1000, "tuning": {"rate": 5, "batch_items_max": 2}} for table in "ab"}})
 
 

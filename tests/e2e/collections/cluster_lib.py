@@ -97,7 +97,7 @@ class Peer:
         if fault:
             full["DROVER_FAULT"] = fault
         if self.netns:
-            args = ["ip", "netns", "exec", self.netns, *args]
+            args = ["ip", "netns", "exec", self.netns, *args, "--allow-plain-http"]
         with open(self.log, "ab") as out:
             # pylint: disable=consider-using-with
             self.process = subprocess.Popen(args, stdin=subprocess.DEVNULL, stdout=out, stderr=out,

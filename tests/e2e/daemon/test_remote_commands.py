@@ -314,7 +314,8 @@ def test_a_restart_is_waited_out(folder):
     client = Client(folder, port)
 
     def daemon():
-        return listening([folder.program, "serve", "--no-catalog", "--listen", f"127.0.0.1:{port}"], port,
+        return listening([folder.program, "serve", "--no-catalog", "--listen", f"127.0.0.1:{port}",
+                          "--allow-anonymous"], port,
                          env=folder.env)
 
     check.same(client.must("status", code=STORE).stderr.count("\n"), 1, "no wait for a daemon that never was")

@@ -26,7 +26,7 @@ class Daemon(Machine):
         script = f'touch {self.planning}; until [ -e {self.gate} ]; do sleep 0.05; done; echo "$SHOP_PASSWORD"'
         store = {"url": site.stores["shop"], "password_command": ["sh", "-c", script]}
         (self.folder / "drover.json").write_text(json.dumps({"stores": {"shop": store}}))
-        words = "serve", "--no-catalog", "--listen", f"127.0.0.1:{self.port}"
+        words = "serve", "--no-catalog", "--allow-anonymous", "--listen", f"127.0.0.1:{self.port}"
         if is_shared:
             self.start(*words)
         else:

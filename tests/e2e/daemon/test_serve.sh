@@ -46,7 +46,8 @@ drop='{"kind":"tenant.drop","store":"'$cluster'","database":"acme"'
 slow='"tuning":{"rate":17,"batch_items_max":5}}'
 
 # --- refusals before anything is served ---------------------------------------------------------------
-expect 3 "all addresses without tokens" 'tokens' -- "$drover" serve --listen 0.0.0.0:$port
+expect 3 "all addresses without tokens" 'tokens' -- "$drover" serve --listen 0.0.0.0:$port --allow-anonymous
+expect 3 "tokens in clear text" 'allow-plain-http' -- "$drover" serve --listen 0.0.0.0:$port
 expect 4 "an address that is none" 'ADDR:PORT' -- "$drover" serve --listen here
 chmod 644 "$top/tokens"
 expect 3 "tokens that others may read" 'chmod 600' -- "$drover" serve --listen 127.0.0.1:$port --tokens "$top/tokens"

@@ -108,7 +108,8 @@ def postgres_is_asked_no_more_with_age(folder):
         state = Database("postgres", str(folder / f"state-{nights}"), options)
         stack.callback(state.stop)
         subprocess.run([*state.shell, "-Upostgres", "-cCREATE EXTENSION pg_stat_statements"], env=state.env, check=True)
-        site = grown(folder / str(nights), nights, (state, {**bucket, "DROVER_ARCHIVE": f"s3://drover/{nights}"}))
+        site = grown(folder / str(nights), nights, (state, {**bucket, "DROVER_KEY_FILE": "none",
+                                                            "DROVER_ARCHIVE": f"s3://drover/{nights}"}))
         site.state.query("VACUUM ANALYZE")
 
         def count(*_):

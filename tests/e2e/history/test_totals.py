@@ -97,7 +97,7 @@ def a_search_finds_parts_of_numbers_and_long_texts(folder):
 def deleted_updated_masked_and_put_back_are_the_same_everywhere(folder):
     site = LongHistory(DROVER, folder, policies=1)
     site.shop.query("ALTER TABLE mails ADD COLUMN sender TEXT DEFAULT 'somebody'")
-    job = {"store": "shop", "table": "mails", "allow_scan": True, "schedule": "0 3 1 1 *"}
+    job = {"store": "shop", "table": "mails", "allow_scan": True, "approve_above": 1000, "schedule": "0 3 1 1 *"}
     policies = {"gone": {**job, "where": "id <= 7"}, "undone": {**job, "where": "id BETWEEN 8 AND 9"},
                 "hidden": {**job, "where": "id BETWEEN 10 AND 14", "mask": {"sender": None}},
                 "changed": {**job, "where": "id BETWEEN 20 AND 22 AND is_old = 0", "set": {"is_old": "1"}}}

@@ -604,7 +604,7 @@ def seven_nights_equal_delete_many(site):
 def a_policy_s_edit_waits_only_if_it_adds_documents(site):
     def run(query, code=0):
         policy = {"store": site.servers.url, "database": DB, "collection": "tasks", "filter": query, "allow_scan": True,
-                  "older_than": {"field": "at", "age": "30d"}, "schedule": "@daily"}
+                  "older_than": {"field": "at", "age": "30d"}, "approve_above": 1000, "schedule": "@daily"}
         file.write_text(json.dumps({"policies": {"p": policy}}))
         site.drover.run("policy", "run", "p", "--policies", file, exit_code=code)
         return site.values("tasks")
@@ -622,7 +622,8 @@ def a_policy_without_documents_to_delete_has_a_quiet_night(site):
     def night(**keys):
         """The items, and whether there was a warning."""
         file.write_text(json.dumps({"policies": {"p": {
-            "store": site.servers.url, "database": DB, "collection": "accounts", "schedule": "@daily",
+            "store": site.servers.url, "database": DB, "collection": "accounts", "approve_above": 1000,
+                                                       "schedule": "@daily",
             "older_than": {"field": "closed", "age": "30d"}, **keys}}}))
         run, = site.drover.json("--policies", str(file), "policy", "run", "p")["runs"]
         return run["items"], run["reason"] is not None

@@ -77,7 +77,8 @@ def check_that_everything_names(site, missing):
     pattern = f"{site.name}*"
     write_map(site, pattern)
     (site.data / "policies.yaml").write_text(json.dumps({"policies": {"logs": {
-        "store": site.url, "index": pattern, "schedule": "@daily", "older_than": {"column": "at", "age": "90d"}}}}))
+        "store": site.url, "index": pattern, "approve_above": 1000,
+        "schedule": "@daily", "older_than": {"column": "at", "age": "90d"}}}}))
     site.drover("subject", "review", code=None)
     for run in (site.purge(*BY_AGE, code=REFUSED),
                 site.purge(*BY_AGE, "--dry-run", index=pattern, code=REFUSED),

@@ -103,7 +103,7 @@ def a_hold_takes_the_names_and_the_texts_of_a_purge(site):
 @case("opensearch")
 def a_policy_with_a_wider_text_waits_for_approval(site):
     def run(query, **how):
-        policy = {"store": site.url, "index": site.name, "schedule": "@daily", "query": query}
+        policy = {"store": site.url, "index": site.name, "approve_above": 1000, "schedule": "@daily", "query": query}
         (site.data / "policies.yaml").write_text(json.dumps({"policies": {"old": policy}}))
         site.drover("policy", "run", "old", **how)
     before = create(site)

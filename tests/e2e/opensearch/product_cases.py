@@ -39,6 +39,7 @@ def a_policy_does_each_nights_work(site):
         site.data.mkdir(exist_ok=True)
         (site.data / "policies.yaml").write_text(
             f"policies:\n  logs:\n    store: {site.url}\n    index: {site.name}-*\n    schedule: '@daily'\n"
+            "    approve_above: 1000\n"
             f"    older_than: {{column: at, age: 90d}}\n    drop_indices: true\n{query}")
     write("")
     site.drover("policy", "check", site.data / "policies.yaml")

@@ -37,7 +37,8 @@ export function start(program, ...words) {
 }
 
 export async function startDaemon(port, ...options) {
-  const child = start(`${build}/drover`, 'serve', '--data', `${top}/data`, '--listen', `127.0.0.1:${port}`, ...options);
+  const access = options.includes('--tokens') ? [] : ['--allow-anonymous'];
+  const child = start(`${build}/drover`, 'serve', '--data', `${top}/data`, '--listen', `127.0.0.1:${port}`, ...access, ...options);
   let log = '';
   child.stderr.on('data', text => (log += log.length < 1e5 ? text : ''));
   [, port] = await until(() => {

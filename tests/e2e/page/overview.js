@@ -17,7 +17,7 @@ const write = (name, value) => fs.writeFileSync(`${top}/${name}`, JSON.stringify
 write('data/drover.json', {stores: {shop: `sqlite:${top}/shop.db`}, tend: {enabled: false}});
 write('data/subject-map.json', {version: 3, identities: ['email'], places: {users: {store: 'shop', table: 'users', find: {email: 'email'}}}});
 write('data/policies.yaml', {policies: {'old-sessions':
-  {store: 'shop', table: 'sessions', older_than: {column: 'at', age: '90d'}, schedule: '15 3 29 2 *', timezone: 'Europe/Berlin'}}});
+  {store: 'shop', table: 'sessions', older_than: {column: 'at', age: '90d'}, schedule: '15 3 29 2 *', approve_above: 1000, timezone: 'Europe/Berlin'}}});
 fs.writeFileSync(`${top}/tokens`, ['read', 'admin'].map(role => `${role === 'admin' ? 'admin+rows' : role}:kim-${role}:${tokenOf(role)}\n`).join(''), {mode: 0o600});
 const daemon = await startDaemon(0, '--tokens', `${top}/tokens`);
 const drover = (...words) => run(`${build}/drover`, '--data', `${top}/data`, ...words);

@@ -16,7 +16,7 @@ sql('shop.db', `${table('sessions', 1000)} ${table('events', 500)} ${table('orde
   INSERT INTO users SELECT value, 'person' || value || '@example.com' FROM generate_series(1, 9); INSERT INTO notes SELECT id, id FROM users`);
 const rowsOf = name => Number(sql('shop.db', `SELECT count(*) FROM ${name}`));
 
-const policy = (name, age, more) => ({store, table: name, older_than: {column: 'at', age, timezone: 'UTC'}, schedule: '15 3 29 2 *', ...more});
+const policy = (name, age, more) => ({store, table: name, older_than: {column: 'at', age, timezone: 'UTC'}, schedule: '15 3 29 2 *', approve_above: 1000, ...more});
 const policies = {
   'old-sessions': policy('sessions', '90d', {description: 'Sessions that have expired', timezone: 'Europe/Berlin'}),
   'old-events': policy('events', '60d', {where: 'user_id <> 1'}),

@@ -64,7 +64,8 @@ class ApprovalSite(Site):
         return {int(line) for line in self.sql(f"SELECT id FROM t WHERE {where}\n;").split()}
 
     def write(self, name="p", **keys):
-        keys = {"store": self.url, "table": "t", "schedule": "15 3 * * *", "timezone": "UTC", "allow_scan": True,
+        keys = {"store": self.url, "table": "t", "approve_above": 1000, "schedule": "15 3 * * *", "timezone": "UTC",
+                "allow_scan": True,
                 **keys}
         (self.data / "policies.json").write_text(json.dumps({"policies": {name: keys} if name else {}}))
 

@@ -160,7 +160,8 @@ def run_nights(make_place, server, data, seed):
     words, young = command_of(place), dice.choice((YOUNG, None)) if seed > 0 else None
     data.mkdir()
     if seed % 2:
-        (data / "policies.json").write_text(json.dumps({"policies": {"p": {**place.keys, "schedule": "@daily"}}}))
+        (data / "policies.json").write_text(json.dumps({"policies": {"p": {**place.keys, "approve_above": 1000,
+                                                                           "schedule": "@daily"}}}))
         words = ["policy", "run", "p"]
     for night in "backlog", "empty", *dice.sample(("ordinary", "all due") * (1 + IS_LONG), 2 + 2 * IS_LONG), "empty":
         written = {"backlog": [OLD] * 30 + [young] * 50, "ordinary": [OLD] + [young] * 20}.get(night, [])

@@ -104,7 +104,8 @@ class PolicySite(Site):
         self.clock.set(datetime.datetime.fromisoformat(moment + "+00:00"))
 
     def text(self, **policies):
-        defaults = {"store": "shop", "table": "t", "where": "id <= 10", "schedule": "15 3 * * *", "timezone": "UTC",
+        defaults = {"store": "shop", "table": "t", "where": "id <= 10", "approve_above": 1000, "schedule": "15 3 * * *",
+                    "timezone": "UTC",
                     "allow_scan": True, "irreversible": self.kind == "postgres"}
         return json.dumps({"defaults": defaults, "policies": policies}, indent=1)
 
@@ -146,7 +147,7 @@ class PolicySite(Site):
     def daemon(self, *options, data=None, fault=""):
         port = reserve_port()
         address = f"127.0.0.1:{port}"
-        with running(DROVER, "--data", data or self.data, *options, "serve", "--listen", address,
+        with running(DROVER, "--data", data or self.data, *options, "serve", "--listen", address, "--allow-anonymous",
                      env=dict(os.environ, DROVER_FAULT=fault)) as process:
             process.port, process.url = port, f"http://{address}"
             until(lambda: process.poll() is not None or fetch(process, "/metrics"))

@@ -39,6 +39,7 @@ HOLD, KILL, EDIT, APPROVE, ROLL_BACK, RESUME, RELEASE = (
 RETURN = KILL + 4
 HELD_OWNER, WAIT_S, LIVE_ITEMS_MAX = 3, 300, 20
 POLICIES = """defaults: {schedule: "15 3 * * *", timezone: Europe/Berlin, run_time: 2h, archive_days: 14,
+           approve_above: 1000,
            tuning: {batch_items_max: 10}}
 policies:
   sessions: {store: shop, table: sessions, older_than: {column: at, timezone: UTC, age: 7d}, schedule: "30 2 * * *"}
@@ -112,7 +113,8 @@ class Nights:
         address = f"127.0.0.1:{self.port}"
         self.url = f"http://{address}"
         with open(self.log, "a") as log:
-            self.daemon = subprocess.Popen([self.drover, "--data", self.data, "serve", "--listen", address],
+            self.daemon = subprocess.Popen([self.drover, "--data", self.data, "serve", "--listen", address,
+                                            "--allow-anonymous"],
                                            env=dict(os.environ, DROVER_FAULT=fault), stdout=log, stderr=log)
         wait_for("the policies", lambda: len(self.listed()) == len(self.places) + 1)
 

@@ -40,7 +40,7 @@ class Cron(Site):
 
     def add_yearly_policy(self):
         policy = {"store": self.url, "table": "events", "older_than": {"column": "at", "age": "90d"}}
-        self.write("policies.json", {"policies": {"old": policy | {"schedule": "@yearly"}}})
+        self.write("policies.json", {"policies": {"old": policy | {"approve_above": 1000, "schedule": "@yearly"}}})
         return "policy", "run", "--due", "--quiet", "--policies", f"{self.data}/policies.json"
 
     def archives(self):

@@ -130,15 +130,16 @@ def the_check_records_a_baseline_and_the_verification_compares_with_it(s):
     else:
         server.call("POST", PATH + "/sharding/promote_to_custom", {})
     before = server.points(NAME)
-    assert s.ask([url], "--verify", "--baseline", baseline)["result"] == s.ask([url])["result"] == "verified"
+    with answering(server, "/cluster/metadata/keys/drover-log-cut", lambda _: True):
+        assert s.ask([url], "--verify", "--baseline", baseline)["result"] == s.ask([url])["result"] == "verified"
     assert server.points(NAME) == before
     with answering(server, "/cluster", lambda view: {**view, "peers": {**view["peers"], "9": {}}}), \
             answering(server, "/cluster/telemetry?timeout=20", lambda _: {}):
         s.ask([url, url], "--verify", code=REFUSED)
         assert s.ask([url])["result"] == "incomplete"
-    for note in (True, None):
-        with answering(server, "/cluster/metadata/keys/drover-log-cut", lambda _, note=note: note):
-            assert s.ask([url], "--verify")["log_is_cut"] == bool(note)
+    with answering(server, "/cluster/metadata/keys/drover-log-cut", lambda _: None):
+        assert not s.ask([url])["log_is_cut"]
+        s.ask([url], "--verify", code=REFUSED, naming=["storage snapshot"])
     s.ask([url], "--default-shard-key", "other", code=REFUSED)
     server.before = lambda method, path, body: 404 if "/points/payload" in path else None
     s.ask([url], code=REFUSED)
@@ -254,7 +255,8 @@ def a_peer_from_a_storage_snapshot_is_noticed_and_takes_peers_once_promoted_agai
     peer.wait()
     wait_until(lambda: sum(NAME.encode() in one for one in read_log(peer.storage)) >= 7, "the move into consensus")
     s.restart()
-    assert not s.ask(s.urls, "--verify")["log_is_cut"]
+    assert not s.ask(s.urls)["log_is_cut"]
+    s.ask(s.urls, "--verify", code=REFUSED, naming=["storage snapshot", "--storage"])
 
     early = cluster.add_peer()
     s.ask(s.urls, "--verify", code=REFUSED, naming=["--storage"])

@@ -99,7 +99,7 @@ def a_policy_that_has_deleted_all_points_with_its_field_has_a_quiet_night(s):
     pathlib.Path(s.data).mkdir(exist_ok=True)
     pathlib.Path(s.data, "policies.json").write_text(json.dumps({"policies": {"p": {
         "store": s.server.url, "collection": s.name, "older_than": {"field": "closed", "age": "30d"},
-        "schedule": "@daily"}}}))
+        "approve_above": 1000, "schedule": "@daily"}}}))
     assert s.json("policy", "run", "p")["runs"][0]["items"] == 1
     run, = s.json("policy", "run", "p")["runs"]
     assert run["status"] == "nothing_due" and "closed" in run["reason"], run
@@ -502,7 +502,8 @@ def a_single_server_with_tls_needs_its_authority(s):
 @case
 def a_policy_s_edit_waits_only_if_it_adds_points(s):
     def run(*conditions, code=0):
-        policy = {"store": s.server.url, "collection": s.name, "filter": {"must": conditions}, "schedule": "@daily"}
+        policy = {"store": s.server.url, "collection": s.name, "filter": {"must": conditions}, "approve_above": 1000,
+                  "schedule": "@daily"}
         pathlib.Path(s.data + ".json").write_text(json.dumps({"policies": {"p": policy}}))
         return s.json("policy", "run", "p", "--policies", s.data + ".json", code=code)["runs"][0]["items"]
 

@@ -399,7 +399,8 @@ def the_retired_collection_is_refused_until_the_rollback(s):
     s.drover(*purge(1))
     s.drover(*purge(2), code=KILLED, DROVER_FAULT="erase.before=kill")
     s.resume(code=KILLED, DROVER_FAULT="reshard.moved=kill")
-    policy = {"store": s.server.url, "collection": s.name, "filter": {"must": [{"has_id": [3]}]}, "schedule": "@daily"}
+    policy = {"store": s.server.url, "collection": s.name, "filter": {"must": [{"has_id": [3]}]}, "approve_above": 1000,
+              "schedule": "@daily"}
     pathlib.Path(s.data, "policies.yaml").write_text(json.dumps({"policies": {"old": policy}}))
     for words in (purge(3), purge(3, "--dry-run"), purge(3, url=s.server.url.replace("127.0.0.1", "localhost")),
                   ("policy", "run", "old", "--yes"), ("rollback", "2", "--yes"), ("rollback", "2", "--dry-run"),

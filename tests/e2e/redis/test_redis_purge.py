@@ -417,7 +417,8 @@ def seven_nights_equal_the_servers_own_deletion(site):
 def the_size_of_a_policy_s_run_is_what_is_due(site):
     server, file = site.server(), Path(site.folder, "policies.json")
     server.many(("SET", f"page:{n}", n) for n in range(12000))
-    file.write_text(json.dumps({"policies": {"p": {"store": server.url, "match": ["job:*"], "schedule": "@daily"}}}))
+    file.write_text(json.dumps({"policies": {"p": {"store": server.url, "match": ["job:*"], "approve_above": 1000,
+                                                   "schedule": "@daily"}}}))
     for count, code, items in (5, 0, 5), (7, 0, 7), (1500, REFUSED, 0):
         server.many(("SET", f"job:{n}", n) for n in range(count))
         run, = site.run("policy", "run", "p", "--policies", file, code=code)["runs"]

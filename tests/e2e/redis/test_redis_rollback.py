@@ -102,7 +102,7 @@ def purge_and_crowd(site, server, url):
 @case(REDIS, VALKEY)
 def a_full_server_loses_no_key_and_the_rest_comes_later(site):
     server = site.server()
-    for policy in ("allkeys-lru", "volatile-random", "noeviction"):
+    for policy in ("volatile-lru", "volatile-random", "noeviction"):
         server.many([("FLUSHALL",), ("CONFIG", "SET", "maxmemory-policy", policy)])
         purge_and_crowd(site, server, server.url)
         assert site.rollback("--dry-run", code=BLOCKED)[2] > 0 and server("DBSIZE") == 3000
@@ -118,8 +118,16 @@ def a_full_server_loses_no_key_and_the_rest_comes_later(site):
 
 
 @case(REDIS, VALKEY)
+def a_full_cache_makes_room_for_the_keys(site):
+    server = site.server("maxmemory-policy allkeys-lru")
+    purge_and_crowd(site, server, server.url)
+    assert site.rollback("--dry-run") == site.rollback() == (3000, 0, 0)
+    assert int(server.info()["evicted_keys"]) > 0 and server("EXISTS", *map(key, range(2990, 3000))) > 0
+
+
+@case(REDIS, VALKEY)
 def room_is_found_without_info_and_evictions_end_a_blind_rollback(site):
-    server = site.server("maxmemory-policy allkeys-random")
+    server = site.server("maxmemory-policy volatile-random")
     server("ACL", "SETUSER", "drover", "on", ">secret", "~*", "+@all", "-info")
     purge_and_crowd(site, server, server.url.replace("//", "//drover:secret@"))
     site.rollback(code=BLOCKED)
@@ -133,7 +141,7 @@ def room_is_found_without_info_and_evictions_end_a_blind_rollback(site):
 
 @case(REDIS)
 def values_that_compress_well_are_not_underestimated(site):
-    server = site.server("maxmemory-policy allkeys-lru")
+    server = site.server("maxmemory-policy volatile-lru")
     server.many(("SET", key(i), "0" * 100000) for i in range(30))
     server.many(("RPUSH", key("list"), "0" * 1000) for _ in range(3000))
     site.purge(server.url, layout=TYPES)
@@ -509,7 +517,7 @@ def room_is_checked_where_a_slot_is_moving_and_has_moved(site):
     site.purge(source.url, services=[str(service)])
     fill(target, 1000, service_on(source, 8192, 16383))
     others = target.contents()
-    target("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
+    target("CONFIG", "SET", "maxmemory-policy", "volatile-lru")
     target("CLUSTER", "SETSLOT", slot, "IMPORTING", source.id)
     source("CLUSTER", "SETSLOT", slot, "MIGRATING", target.id)
     target.leave_room(450000)

@@ -261,7 +261,7 @@ def a_rollback_does_not_write_to_another_servers_bucket_of_that_name(s):
 @case
 def the_archives_in_the_bucket_are_spared(s):
     s.put("file", content_type="text/plain")
-    s.variables = {"DROVER_ARCHIVE": f"s3://files/{s.top}archives"}
+    s.variables = {"DROVER_KEY_FILE": "none", "DROVER_ARCHIVE": f"s3://files/{s.top}archives"}
     before = s.objects()
     s.purge()
     s.purge(prefix="archives/x", code=REFUSED)
@@ -273,7 +273,7 @@ def the_archives_in_the_bucket_are_spared(s):
 @case
 def archives_below_any_other_prefix_are_spared(s):
     s.put("file")
-    s.variables = {"DROVER_ARCHIVE": f"s3://files/{s.top}earlier"}
+    s.variables = {"DROVER_KEY_FILE": "none", "DROVER_ARCHIVE": f"s3://files/{s.top}earlier"}
     s.purge()
     s.drover("legal-hold", "add", "case", "--url", "s3://files", "--prefix", "unrelated", "--note", "test")
     s.drover("key", "create", "--key-file", s.data + ".key")

@@ -150,7 +150,7 @@ def a_server_without_conditions_and_checksums_takes_objects_and_archives(s):
     s.refuse = lambda _, headers: any(name.startswith(("if-", "x-amz-checksum")) for name in headers) and (501, "")
     s.purge(code=REFUSED)
     same(s.plan("no-conditional-writes"), (True, ["incomplete_undo"]))
-    s.round_trip("--accept", "no-conditional-writes", "--archive", "s3://vault/plain")
+    s.round_trip("--accept", "no-conditional-writes", "--archive", "s3://vault/plain", "--accept", "plain-archive")
 
 
 @case
@@ -240,7 +240,7 @@ def a_policy_that_demands_encryption_leads_to_the_settings(s):
     s.refuse = lambda method, headers: method == "PUT" and SSE not in headers and (403, "AccessDenied")
     assert "DROVER_ARCHIVE_SSE" in s.purge("--archive", "s3://vault/secret", code=STORE).stderr
     s.variables["DROVER_ARCHIVE_SSE"] = "AES256"
-    assert "DROVER_RESTORE_SSE" in s.purge("--archive", "s3://vault/secret").stderr
+    assert "DROVER_RESTORE_SSE" in s.purge("--archive", "s3://vault/secret", "--key-file", "none").stderr
     s.variables |= {"DROVER_RESTORE_SSE": "aws:kms", "DROVER_RESTORE_SSE_KEY_ID": "own"}
     s.drover("rollback", "last", "--yes")
     same([fact[-1] for fact in s.facts(SSE + "-aws-kms-key-id")], ["arn:aws:kms:own"] * 3)

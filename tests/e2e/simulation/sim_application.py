@@ -23,7 +23,7 @@ stores:
 POLICIES = """\
 policies:
   {name}: {{store: app, table: log, older_than: {{column: created, age: {age}d, timezone: UTC}},
-           schedule: "0 0 1 {month} *"{more}}}
+           schedule: "0 0 1 {month} *", approve_above: 1000{more}}}
 """
 MAP = """\
 version: 3

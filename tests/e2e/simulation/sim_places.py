@@ -153,7 +153,7 @@ class SharedState:
     def renew(self):
         """Returns the variables that lead to an empty state."""
         self.database.renew()
-        return self.variables | {"DROVER_STATE": self.database.url,
+        return self.variables | {"DROVER_STATE": self.database.url, "DROVER_KEY_FILE": "none",
                                  "DROVER_ARCHIVE": f"s3://drover/{next(self.prefixes)}"}
 
 

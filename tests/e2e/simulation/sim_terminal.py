@@ -10,6 +10,7 @@ import subprocess
 
 from harness import DROVER, KILLED, ask, is_listening, reserve_port, run_command, start_command, until
 
+OPEN = "--allow-anonymous", "--allow-rows"
 COMMAND_SECONDS_MAX = 90
 OPENING = 'cd "$(mktemp -d)" && mkdir data && export DROVER_DATA=$PWD/data TZ=UTC'
 CLOCK = ("echo +0 >clock; export FAKETIME_TIMESTAMP_FILE=$PWD/clock FAKETIME_NO_CACHE=1 FAKETIME_DONT_FAKE_MONOTONIC=1"
@@ -110,9 +111,9 @@ class Terminal:
 
     def start_daemon(self, fault=None):
         self.port = reserve_port()
-        self.record(f"{command_line(['serve', '--allow-rows'], fault and self.with_limit(fault))} & sleep 2")
+        self.record(f"{command_line(['serve', *OPEN], fault and self.with_limit(fault))} & sleep 2")
         with open(f"{self.folder}/daemon.log", "a") as log:
-            self.daemon = self.start(["serve", "--allow-rows", "--listen", f"127.0.0.1:{self.port}"], fault,
+            self.daemon = self.start(["serve", *OPEN, "--listen", f"127.0.0.1:{self.port}"], fault,
                                      stdout=log, stderr=log)
         until(lambda: not self.has_daemon() or is_listening(self.port), pause=0.02)
 

@@ -94,7 +94,7 @@ def a_policy_that_only_unlinks_deletes_no_child(site):
     site.fill("orders", "id int PRIMARY KEY, buyer int REFERENCES users", "n, n", 1)
     path = pathlib.Path(f"{site.folder}-policies.json")
     policy = {"store": site.url, "table": "users", "where": "id < 3", "set_null": ["notes.author"],
-              "schedule": "@daily"}
+              "approve_above": 1000, "schedule": "@daily"}
     path.write_text(json.dumps({"policies": {"p": policy}}))
     site.drover("--policies", path, "policy", "run", "p", "--yes")
     same(content(site, "users", "notes", "orders"), [["1", "3", "4"], ["1|1", "2|"], ["1|1"]])

@@ -70,7 +70,8 @@ class Trial:
         return set(self.query(f"SELECT 1, id, n FROM t_{job}{children}"))
 
     def drover(self, job, *words):
-        state = ("--state", self.url, "--archive", f"s3://drover/{self.database}") if job == "state" else ()
+        state = ("--state", self.url, "--archive", f"s3://drover/{self.database}", "--key-file", "none")
+        state = state if job == "state" else ()
         run = run_drover(f"{self.db.data}-{self.database}-{job}", *state, *words, code=None, env=self.db.env)
         return run.returncode, run.stdout + run.stderr
 

@@ -631,7 +631,7 @@ def a_function_in_a_policy_may_read_a_setting(db):
     os.makedirs(db.data, exist_ok=True)
     pathlib.Path(db.data, "policies.yaml").write_text(json.dumps({"policies": {"old": {
         "store": url, "table": "doc", "older_than": {"column": "at", "age": "1y"}, "allow_scan": True,
-        "schedule": "@daily"}}}))
+        "approve_above": 1000, "schedule": "@daily"}}}))
     db.drover("policy", "run", "old", "--yes", code=REFUSED)
     db.sql("ALTER POLICY p0 ON doc USING (owner = current_user);")
     db.drover("policy", "run", "old", "--yes")

@@ -29,7 +29,7 @@ def messages(plan, code):
 
 def write_policy(site, table, where):
     path = pathlib.Path(site.folder + "-policies.json")
-    policy = {"store": site.url, "table": table, "where": where, "schedule": "15 3 * * *"}
+    policy = {"store": site.url, "table": table, "where": where, "approve_above": 1000, "schedule": "15 3 * * *"}
     path.write_text(json.dumps({"policies": {"old": policy}}))
     return str(path)
 

@@ -117,7 +117,8 @@ def bucket(site, **more):
     if reason := why_no_bucket():
         raise Skipped(reason)
     with s3_server(site.folder + "-s3", "undo") as variables, \
-            mock.patch.dict(os.environ, variables, DROVER_ARCHIVE="s3://undo/drover", **more):
+            mock.patch.dict(os.environ, variables | {"DROVER_KEY_FILE": "none"} | more,
+                            DROVER_ARCHIVE="s3://undo/drover"):
         yield
 
 

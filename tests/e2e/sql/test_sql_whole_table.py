@@ -131,7 +131,7 @@ def a_statement_that_an_earlier_one_makes_take_every_row_says_so(site):
 
 @case("sqlite")
 def a_policy_is_guarded_and_hides_no_emptied_table(site):
-    common = {"store": site.url, "table": "t", "schedule": "@yearly"}
+    common = {"store": site.url, "table": "t", "approve_above": 1000, "schedule": "@yearly"}
     pathlib.Path(site.data).mkdir(exist_ok=True)
     pathlib.Path(site.data, "policies.json").write_text(json.dumps({"policies": {
         "state": {**common, "where": CLOSED}, "age": {**common, "older_than": {"column": "placed", "age": "30d"}}}}))

@@ -66,7 +66,7 @@ def must_report(case, node, status):
 
 def crash_under_a_daemon(case):
     case.create(3, 2).fill()
-    daemon = case.drover.start("serve", "--listen", "127.0.0.1:0")
+    daemon = case.drover.start("serve", "--listen", "127.0.0.1:0", "--allow-anonymous")
     try:
         case.node(3).die()
         for key in range(100, 120):
@@ -347,7 +347,7 @@ def stray_write(case, has_daemon):
     case.until(lambda: try_write(case, 3, key := next(keys)) and key in back.rows("system.users_s0"))
     stray = {key: case.base.pop(key) for key in back.rows("system.users_s0") if key >= 100}
     if has_daemon:
-        daemon = case.drover.start("serve", "--listen", "127.0.0.1:0")
+        daemon = case.drover.start("serve", "--listen", "127.0.0.1:0", "--allow-anonymous")
         try:
             case.until(lambda: not back.tables())
         finally:

@@ -18,7 +18,7 @@ from table_moves import finished, layout, until_held
 from ports import reserve_port
 from shard_nodes import COLUMNS, KINDS, Nodes
 from harness import (BUILD, DONE, IS_LONG, NAMES, NOT_FOUND, REFUSED, ROLLED_BACK, attempt, choose, finish,
-                     is_listening, must, scratch_folder)
+                     is_listening, must, scratch_folder, with_access)
 
 
 # --- making --------------------------------------------------------------------------------------
@@ -143,7 +143,8 @@ class Daemon:
     def __init__(self, case, *options, drover=None):
         self.port = reserve_port()
         self.url = f"http://127.0.0.1:{self.port}"
-        self.process = (drover or case.drover).start("serve", "--listen", f"127.0.0.1:{self.port}", *options)
+        self.process = (drover or case.drover).start("serve", "--listen", f"127.0.0.1:{self.port}",
+                                                     *with_access(options))
         case.until(lambda: is_listening(self.port), 20)
 
     def stop(self):

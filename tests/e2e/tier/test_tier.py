@@ -505,7 +505,7 @@ def a_daemon_writes_only_where_it_may(site):
 def a_policy_has_its_tier_beside_its_file(site):
     policies = pathlib.Path(f"{site.folder}-policies.yaml")
     policies.write_text(f"""policies:
-      old-events: {{store: "{site.url}", table: events, where: "{OLD}", schedule: "@daily",
+      old-events: {{store: "{site.url}", table: events, where: "{OLD}", schedule: "@daily", approve_above: 1000,
                     tier_to: {site.place.name}, tier_by: year, tier_mask: {{email: null}}}}""")
     site.run("policy", "run", "old-events", "--policies", policies, "--yes")
     same(site.read("DISTINCT year, email"), [[2020, None]])

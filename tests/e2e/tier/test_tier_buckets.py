@@ -161,7 +161,7 @@ def the_record_moves_to_shared_state(site):
     lake = BucketLake(site)
     lake.purge("events", "id <= 20")
     with contextlib.closing(open_site("postgres", os.path.dirname(site.folder))) as state:
-        shared = ("--state", state.url, "--archive", f"s3://lake/archives-{lake.prefix}")
+        shared = ("--state", state.url, "--archive", f"s3://lake/archives-{lake.prefix}", "--key-file", "none")
         lake.run("state", "migrate", *shared, "--yes")
         lake.data = f"{site.data}-other"
         lake.options = shared

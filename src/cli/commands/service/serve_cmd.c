@@ -342,8 +342,8 @@ static void make_owners_tokens(struct dr_cli *c, struct access *given)
         return;
     }
     if (dr_owner_token_make(c->data_dir, &given->owner_token, &unwritten) == DR_OK) {
-        dr_log(c->log, DR_LOG_INFO, "requests need the owner's token",
-               "file=%s/" DR_OWNER_TOKEN_FILE, c->data_dir);
+        dr_log(c->log, DR_LOG_INFO, "requests need the owner's token", "folder=%s file=%s",
+               c->data_dir, DR_OWNER_TOKEN_FILE);
     } else {
         dr_log_err(c->log, DR_LOG_WARN, "the owner's token cannot be saved; give --tokens FILE",
                    &unwritten);
