@@ -12,6 +12,7 @@
 #include "engine/operation/selection.h"
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
+#include "engine/queue/literals.h"
 #include "engine/queue/policies.h"
 #include "engine/queue/watch.h"
 
@@ -136,6 +137,9 @@ static json_t *live_json(struct stream *s, const struct dr_op *op)
     dr_show_progress_of(op, &done, &total);
     if (!dr_op_status_is_resting(op->status)) {
         speed = dr_timeline_speed(api->timeline, dr_mono_now(), op->id);
+    }
+    if (needs_person(op) || op->ended_at == 0) { /* its error may quote its condition */
+        dr_queue_note_literals(api->serve->queue, op->id);
     }
     json_t *j = dr_show_op_brief_json(api->serve->queue, op);
     dr_json_put(&j, "progress",
@@ -321,10 +325,11 @@ static enum dr_code next_event(struct stream *s, struct dr_err *err)
     s->working = nullptr;
     dr_call_record_literals(s->call);
     const enum dr_code rc = s->op_id != 0 ? read_one(s, &state, err) : read_list(s, &state, err);
+    DR_AUTO(json) json_t *shown = dr_literals_hide(dr_literals_recorded(), state);
     dr_literals_record(0);
     DR_TRY(rc);
     char *text =
-        state != nullptr ? json_dumps(state, JSON_COMPACT | JSON_REAL_PRECISION(4)) : nullptr;
+        shown != nullptr ? json_dumps(shown, JSON_COMPACT | JSON_REAL_PRECISION(4)) : nullptr;
     if (text == nullptr) {
         return dr_fail_text(err);
     }

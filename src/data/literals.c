@@ -59,15 +59,25 @@ static bool is_letter(char c)
     return isalnum((unsigned char)c) || c == '_' || (unsigned char)c >= 0x80;
 }
 
+/* What a backslash before a quote means depends on the database and its settings. */
+enum reading {
+    AS_STANDARD,
+    WITH_ESCAPES,
+    TO_LAST_QUOTE, /* if those two differ */
+};
+
 /* The length of the quoted text that begins at `at`, or 0. Its content replaces `plain`. */
-static size_t read_quoted(const char *at, struct dr_str *plain)
+static size_t read_quoted(const char *at, enum reading reading, struct dr_str *plain)
 {
     const char quote = *at;
     dr_str_clear(plain);
     for (size_t i = 1; at[i] != '\0'; i++) {
+        if (reading == TO_LAST_QUOTE && at[i] == '\\' && at[i + 1] == quote) {
+            return (size_t)(strrchr(at, quote) + 1 - at);
+        }
         const bool is_doubled = at[i] == quote && at[i + 1] == quote;
-        const bool is_escaped = at[i] == '\\' && (at[i + 1] == '\\' || at[i + 1] == quote) &&
-                                strchr(at + i + 2, quote) != nullptr;
+        const bool is_escaped =
+            reading == WITH_ESCAPES && at[i] == '\\' && (at[i + 1] == '\\' || at[i + 1] == quote);
         if (at[i] == quote && !is_doubled) {
             return i + 1;
         }
@@ -77,46 +87,74 @@ static size_t read_quoted(const char *at, struct dr_str *plain)
     return 0;
 }
 
-/* The length of the literal of SQL that begins at `at`, or 0. Its content replaces `plain`. Double
- * quotes count after a comparison, where MySQL and SQLite take them for a string. */
-static size_t read_literal(const char *sql, const char *at, struct dr_str *plain)
+/* The length of the comment or the text in dollar quotes that begins at `at`, or 0. */
+static size_t measure_remark(const char *at)
+{
+    if (dr_starts_with(at, "--") || dr_starts_with(at, "# ")) {
+        return strcspn(at, "\r\n");
+    }
+    size_t opening = dr_starts_with(at, "/*") ? 2 : 0;
+    while (*at == '$' && is_letter(at[opening + 1])) {
+        opening++;
+    }
+    if (*at == '$') {
+        opening = at[opening + 1] == '$' ? opening + 2 : 0;
+    }
+    const char *end =
+        opening == 0 ? nullptr
+                     : memmem(at + opening, strlen(at + opening), *at == '$' ? at : "*/", opening);
+    return end != nullptr ? (size_t)(end - at) + opening : 0;
+}
+
+/* MySQL and SQLite take double quotes for a string too, where no name would stand. */
+static bool is_string(const char *sql, const char *at, size_t bytes)
 {
     const char *before = at;
     while (before > sql && before[-1] == ' ') {
         before--;
     }
-    if (*at == '\'' || (*at == '"' && before > sql && strchr("=<>", before[-1]) != nullptr)) {
-        return read_quoted(at, plain);
+    const char next = at[bytes + strspn(at + bytes, " ")];
+    if (*at != '"' || before == sql) {
+        return *at == '\'';
     }
-    if (at > sql && is_letter(at[-1])) {
-        return 0;
+    const bool is_listed = strchr("(,", before[-1]) != nullptr && (next == ',' || next == ')');
+    const bool is_pattern = before - sql >= 4 && strncasecmp(before - 4, "like", 4) == 0;
+    return strchr("=<>", before[-1]) != nullptr || is_listed || is_pattern;
+}
+
+/* The length of the piece of SQL that begins at `at`. If it is a literal, or a comment, which may
+ * name a person too, it sets *is_literal_out and its content replaces `plain`. */
+static size_t read_piece(const char *sql, const char *at, enum reading reading,
+                         struct dr_str *plain, bool *is_literal_out)
+{
+    if (strchr("'\"`", *at) != nullptr) {
+        const size_t bytes = read_quoted(at, reading, plain);
+        *is_literal_out = is_string(sql, at, bytes);
+        return bytes > 0 ? bytes : strlen(at);
     }
-    const char *end = dr_starts_with(at, "$$") ? strstr(at + 2, "$$") : nullptr;
-    size_t bytes = 0;
+    size_t bytes = measure_remark(at);
+    *is_literal_out = bytes > 0 || isdigit((unsigned char)*at);
+    if (bytes == 0) {
+        while (is_letter(at[bytes]) || (*is_literal_out && at[bytes] == '.')) {
+            bytes++;
+        }
+    }
     dr_str_clear(plain);
-    if (end != nullptr) {
-        dr_str_addn(plain, at + 2, (size_t)(end - at - 2));
-        return (size_t)(end + 2 - at);
-    }
-    while (isdigit((unsigned char)*at) && (is_letter(at[bytes]) || at[bytes] == '.')) {
-        bytes++;
-    }
     dr_str_addn(plain, at, bytes);
-    return bytes;
+    return bytes > 0 ? bytes : 1;
 }
 
 /* Appends the text with its literals hidden, and adds those to `set`, which may be NULL. */
-static void split_sql(const char *sql, json_t *set, struct dr_str *out)
+static void split_sql(const char *sql, enum reading reading, json_t *set, struct dr_str *out)
 {
     DR_AUTO(str) struct dr_str plain = {};
     for (const char *at = sql; *at != '\0';) {
-        const size_t bytes = read_literal(sql, at, &plain);
-        if (bytes == 0) {
-            dr_str_addc(out, *at++);
-            continue;
+        bool is_literal = false;
+        const size_t bytes = read_piece(sql, at, reading, &plain, &is_literal);
+        if (is_literal) {
+            (void)json_object_set_new_nocheck(set, dr_str_text(&plain), json_true());
         }
-        (void)json_object_set_new_nocheck(set, dr_str_text(&plain), json_true());
-        dr_str_add(out, DR_HIDDEN);
+        dr_str_addn(out, is_literal ? DR_HIDDEN : at, is_literal ? strlen(DR_HIDDEN) : bytes);
         at += bytes;
     }
 }
@@ -124,7 +162,7 @@ static void split_sql(const char *sql, json_t *set, struct dr_str *out)
 char *dr_literals_hide_sql(const char *sql)
 {
     DR_AUTO(str) struct dr_str hidden = {};
-    split_sql(sql, nullptr, &hidden);
+    split_sql(sql, TO_LAST_QUOTE, nullptr, &hidden);
     return dr_strdup(dr_str_text(&hidden));
 }
 
@@ -163,7 +201,8 @@ static void collect(const json_t *value, enum place place, json_t *set)
     }
     DR_AUTO(str) struct dr_str unused = {};
     if (json_is_string(value) && (place == IN_SQL || strpbrk(text, "{'\"") != nullptr)) {
-        split_sql(text, set, &unused);
+        split_sql(text, AS_STANDARD, set, &unused);
+        split_sql(strchr(text, '\\') != nullptr ? text : "", WITH_ESCAPES, set, &unused);
     }
     DR_AUTO(json) json_t *nested = parse_nested(text);
     if (nested != nullptr) {
@@ -237,9 +276,22 @@ static size_t match_bare(const json_t *set, const char *at, enum place place,
     for (size_t bytes = 1;
          bytes <= BARE_BYTES_MAX && at[bytes - 1] != '\0' && at[bytes - 1] != '\n'; bytes++) {
         if (!is_letter(at[bytes]) && json_object_getn(set, at, bytes) != nullptr &&
-            (is_identifier(at, bytes) || expects_value(out, place, at + bytes))) {
+            (is_identifier(at, bytes) || measure_remark(at) > 0 ||
+             expects_value(out, place, at + bytes))) {
             found = bytes;
         }
+    }
+    return found;
+}
+
+/* The same for one in quotes. */
+static size_t match_quoted(const json_t *set, const char *at)
+{
+    DR_AUTO(str) struct dr_str plain = {};
+    size_t found = 0;
+    for (enum reading reading = AS_STANDARD; found == 0 && reading <= WITH_ESCAPES; reading++) {
+        const size_t bytes = read_quoted(at, reading, &plain);
+        found = json_object_get(set, dr_str_text(&plain)) != nullptr ? bytes : 0;
     }
     return found;
 }
@@ -247,12 +299,10 @@ static size_t match_bare(const json_t *set, const char *at, enum place place,
 static void hide_in_sentence(const json_t *set, const char *text, enum place place,
                              struct dr_str *out)
 {
-    DR_AUTO(str) struct dr_str plain = {};
     for (const char *at = text; *at != '\0';) {
         size_t bytes = 0;
         if (*at == '\'' || *at == '"') {
-            bytes = read_quoted(at, &plain);
-            bytes = json_object_get(set, dr_str_text(&plain)) != nullptr ? bytes : 0;
+            bytes = match_quoted(set, at);
         } else if (*at != ' ' && (at == text || !is_letter(at[-1]))) {
             bytes = match_bare(set, at, place, out);
         }

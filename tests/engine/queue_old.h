@@ -41,6 +41,7 @@ static DR_UNUSED void downgrade_to_12(struct rig *r)
     if (is_on_postgres()) {
         raw_exec(
             r, "ALTER TABLE {schema}.operations ADD COLUMN is_uid_used INTEGER NOT NULL DEFAULT 1;"
+               "ALTER TABLE {schema}.operations DROP COLUMN has_literals CASCADE;"
                "UPDATE shared_state SET schema_version=12");
     }
     dr_queue_close(r->q);
@@ -55,6 +56,8 @@ static DR_UNUSED void downgrade_to_12(struct rig *r)
         raw_exec(r, sql);
     }
     raw_exec(r, "ALTER TABLE operations ADD COLUMN is_uid_used INTEGER NOT NULL DEFAULT 1;"
+                "DROP INDEX operations_with_literals;"
+                "ALTER TABLE operations DROP COLUMN has_literals;"
                 "PRAGMA user_version=12");
 }
 

@@ -27,7 +27,7 @@
 #define HEAD "{\"kind\":\"redis.purge-stats\",\"store\":\"redis://h1:1\","
 /* All that touches 2019-12-16: eternity, a year, a month, a week, a day and 24 hours. */
 #define DAY "\"from\":1576454400,\"to\":1576540799,\"overlapping\":true"
-#define LISTS "\"applications\":[\"a\"],\"metrics\":[\"m\"],"
+#define LISTS "\"applications\":[\"a\"],\"metrics\":[\"m\"],\"service_totals\":true,"
 
 constexpr int NODES_MAX = 3;
 constexpr int CAN_ALL = 0xffff;

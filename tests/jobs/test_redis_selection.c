@@ -30,6 +30,7 @@ struct trial {
     unsigned applications, users, metrics; /* bit i: names[i] is listed */
     time_t from, to;
     bool is_overlapping;
+    bool asks_for_totals;
     bool has_hours; /* long periods use a layout without hours, to stay small */
     struct dr_keyseq *seq;
     json_t *generated; /* a set; NULL when the job can only be scanned */
@@ -52,6 +53,7 @@ static void draw(struct trial *t, unsigned seed)
     t->from = start + shifts[rand_r(&seed) % 6];
     t->to = start + length - 1 + shifts[rand_r(&seed) % 6];
     t->has_hours = length <= 7 * DAY_S;
+    t->asks_for_totals = rand_r(&seed) % 2 == 0;
 }
 
 static void set_list(json_t *job, const char *key, unsigned mask)
@@ -89,6 +91,7 @@ static void make_sequence(struct trial *t)
                             (json_int_t)t->from, "to", (json_int_t)t->to, "overlapping",
                             t->is_overlapping, "layout", "values", "code", names[0], "sections",
                             t->has_hours ? nullptr : sections_without_hours());
+    assert_true(!t->asks_for_totals || json_object_set(job, "service_totals", json_true()) == 0);
     set_list(job, "applications", t->applications);
     set_list(job, "users", t->users);
     set_list(job, "metrics", t->metrics);
@@ -132,7 +135,8 @@ static void check_keys_of_bucket(struct trial *t, const char *bucket, bool is_in
     const unsigned named = t->applications << 1 | t->users << (1 + NAMES);
     char key[KEY_BYTES];
     for (unsigned o = 0; o < sizeof owners / sizeof owners[0]; o++) {
-        const bool is_meant = is_in_period && (o == 0 || named == 0 || (named >> o & 1) != 0);
+        const bool is_total = o == 0 && t->asks_for_totals;
+        const bool is_meant = is_in_period && (is_total || named == 0 || (named >> o & 1) != 0);
         for (unsigned i = 0; i < NAMES; i++) {
             (void)snprintf(key, sizeof key, "stats/{service:s}%s/metric:%s/%s", owners[o], names[i],
                            bucket);

@@ -279,7 +279,8 @@ def prepare(drover, lists):
     drover.run("submit", operations.write_job(drover, plain, cases.DROP | {"hold_days": 7}), "--yes")
     drover.write("drover-data/drover.json", json.dumps({
         "protect": ["billing*"], "threads": 2, "log_level": "info", "defaults": {"rate": 1000}, "alerts": {},
-        "maintenance": {}, "redis_stats": {"store": lists.values["REDIS"], "allow_scan": True}}))
+        "named_stores_only": False, "maintenance": {},
+        "redis_stats": {"store": lists.values["REDIS"], "allow_scan": True}}))
     drover.write("tokens", "".join(f"{role}:{TOKENS[role]}\n" for role in ("read", "operate", "admin")))
     stores.load_sqlite(drover.folder / "people.db", stores.SHOP + "ALTER TABLE users ADD email TEXT DEFAULT 'a@b';")
     http_stores.QdrantFolders(None).seed(drover.folder)
@@ -317,7 +318,7 @@ def tls_daemon(drover, port):
                     "-subj", "/CN=test", "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", "tls.key",
                     "-out", "tls.crt"], cwd=drover.folder, check=True, capture_output=True)
     with drover.background("serve", "--data", "tls", "--listen", f"127.0.0.1:{port}", "--tls-cert", "tls.crt",
-                           "--tls-key", "tls.key"):
+                           "--tls-key", "tls.key", "--allow-anonymous"):
         context = ssl.create_default_context(cafile=drover.folder / "tls.crt")
         wait_for("the daemon", lambda: request(port, "GET", "/readyz", tls=context)[0] == 200)
         yield

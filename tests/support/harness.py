@@ -321,6 +321,13 @@ def with_access(words):
     return list(words) if any(str(word).startswith("--tokens") for word in words) else [*words, "--allow-anonymous"]
 
 
+def for_any_store(beside):
+    """The options with which every token may name any store. The file's name begins with that path."""
+    with open(f"{beside}-any-store.json", "w") as file:
+        json.dump({"named_stores_only": False}, file)
+    return "--config", file.name
+
+
 @contextlib.contextmanager
 def serving(*words, **options):
     """Yields the process of `drover serve`, with its `port` and `url`."""

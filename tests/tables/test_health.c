@@ -498,7 +498,7 @@ static void a_failed_deletion_is_named_and_left_to_a_person(void **state)
     free_rig(r);
 }
 
-static void traces_of_what_is_gone_are_forgotten_and_those_of_others_kept(void **state)
+static void old_traces_are_forgotten_but_the_audit_stays(void **state)
 {
     (void)state;
     struct rig *r = make_rig();
@@ -513,7 +513,7 @@ static void traces_of_what_is_gone_are_forgotten_and_those_of_others_kept(void *
     int64_t before = raw_int(r, "SELECT count(*) FROM audit WHERE op_id<>0");
     json_t *dry = clean(r, nullptr, DR_CLEAN_STATE, true);
     expect_same(dry, clean(r, nullptr, DR_CLEAN_STATE, false));
-    assert_int_equal(raw_int(r, "SELECT count(*) FROM audit WHERE what='long ago'"), 0);
+    assert_int_equal(raw_int(r, "SELECT count(*) FROM audit WHERE what='long ago'"), 1);
     assert_int_equal(raw_int(r, "SELECT count(*) FROM audit WHERE op_id<>0"), before);
     assert_int_equal(raw_int(r, "SELECT count(*) FROM heartbeats"), 0);
     free_rig(r);
@@ -629,7 +629,7 @@ int main(void)
         cmocka_unit_test(
             a_failed_change_is_rolled_back_by_one_cleanup_and_forgotten_by_a_later_one),
         cmocka_unit_test(a_failed_deletion_is_named_and_left_to_a_person),
-        cmocka_unit_test(traces_of_what_is_gone_are_forgotten_and_those_of_others_kept),
+        cmocka_unit_test(old_traces_are_forgotten_but_the_audit_stays),
         cmocka_unit_test(only_the_owner_cleans_up_and_anybody_may_look),
         cmocka_unit_test(test_a_move_during_the_check_is_not_a_lost_shard),
         cmocka_unit_test(test_cleanup_leaves_a_table_that_another_peer_has_just_locked),

@@ -12,6 +12,7 @@
 #include "base/redact.h"
 #include "base/words.h"
 #include "data/warning.h"
+#include "store/legal_hold.h"
 
 constexpr int NAMES_SHOWN_MAX = 5;
 
@@ -439,8 +440,9 @@ static enum dr_code list_plain_file(struct surveyor *v, struct dr_err *err)
     v->survey->node_count = 1;
     DR_TRY(sqlite_node_find(v->store, "main", &n, err));
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(n->db, nullptr, err);
-    const struct dr_sql_rows rows = dr_sql_query(
-        &x, "SELECT name, type FROM sqlite_master WHERE type IN ('table', 'view') ORDER BY name");
+    const struct dr_sql_rows rows =
+        dr_sql_query(&x, "SELECT name, type FROM sqlite_master WHERE type IN ('table', 'view') AND "
+                         "name <> '" DR_LEGAL_MARKS "' ORDER BY name");
     make_room(v, rows.count);
     for (size_t i = 0; i < rows.count; i++) {
         if (v->only != nullptr && sqlite3_stricmp(v->only, dr_sql_cell(&rows, i, 0)) != 0) {

@@ -50,7 +50,7 @@ static bool is_loopback(const char *url)
 
 static bool is_plain(const char *url)
 {
-    return strncasecmp(url, "https://", strlen("https://")) != 0;
+    return strncasecmp(url, "http://", strlen("http://")) == 0;
 }
 
 /* Without slashes at its end. */

@@ -19,6 +19,7 @@
 #include "engine/legal/legal_private.h"
 #include "engine/plan/builder.h"
 #include "engine/queue/generation.h"
+#include "sql/db/sqldb.h"
 
 constexpr size_t WHEN_BYTES = 40;
 
@@ -89,6 +90,13 @@ static bool has_name(const json_t *mark, const char *name)
     return strlen(marked) == strcspn(name, "~") && dr_starts_with(name, marked);
 }
 
+static enum dr_code remove_mark(struct dr_store *store, const json_t *mark, struct dr_err *err)
+{
+    const struct dr_legal_mark gone = {dr_json_get_text(mark, "database"),
+                                       .id = dr_json_get_text(mark, "id")};
+    return dr_store_write_mark(store, &gone, err);
+}
+
 static enum dr_code remove_marks(struct dr_queue *q, struct dr_store *store, const char *database,
                                  struct legal_unmarking *u, struct dr_err *err)
 {
@@ -104,9 +112,7 @@ static enum dr_code remove_marks(struct dr_queue *q, struct dr_store *store, con
             u->foreign++;
             continue;
         }
-        const struct dr_legal_mark gone = {dr_json_get_text(mark, "database"),
-                                           .id = dr_json_get_text(mark, "id")};
-        DR_TRY(dr_store_write_mark(store, &gone, err));
+        DR_TRY(remove_mark(store, mark, err));
         u->removed++;
     }
     return DR_OK;
@@ -161,27 +167,45 @@ enum dr_code legal_marks_write(struct dr_queue *q, const struct dr_legal_row *ho
 
 /* ---- plans ---- */
 
-struct recognition {
-    const json_t *mark;
-    bool is_active, is_released;
-};
-
-static void recognize(void *arg, const struct dr_legal_row *row)
+/* {"ADDED_MS NAME": whether it is active} */
+static void take_known(void *known, const struct dr_legal_row *row)
 {
-    struct recognition *r = arg;
-    if (has_name(r->mark, row->name) && row->added_at == dr_json_get_integer(r->mark, "added_ms")) {
-        r->is_active |= row->released_at == 0;
-        r->is_released |= row->released_at != 0;
+    DR_AUTO(free)
+    char *key =
+        dr_asprintf("%" PRId64 " %.*s", row->added_at, (int)strcspn(row->name, "~"), row->name);
+    if (!dr_json_get_flag(known, key)) {
+        (void)json_object_set_new(known, key, json_boolean(row->released_at == 0));
     }
 }
 
-/* Releasing a copy of another installation's hold does not release the original. */
-static enum dr_code is_known(struct dr_queue *q, const json_t *mark, bool *out, struct dr_err *err)
+/* The marks whose holds this state does not know. Releasing a copy of another installation's hold
+ * does not release the original. With `may_write`, it removes those that an own release has left.
+ */
+static enum dr_code read_foreign_marks(struct dr_queue *q, struct dr_store *store,
+                                       const char *database, bool may_write, json_t *foreign,
+                                       struct dr_err *err)
 {
-    struct recognition r = {.mark = mark};
-    DR_TRY(q == nullptr ? DR_OK : dr_queue_legal_holds(q, true, recognize, &r, err));
-    *out = r.is_active;
-    return !r.is_active && r.is_released ? is_own(q, mark, out, err) : DR_OK;
+    DR_AUTO(json) json_t *marks = nullptr;
+    DR_AUTO(json) json_t *known = json_object();
+    DR_TRY(read_marks(store, database, &marks, err));
+    if (q != nullptr && json_array_size(marks) > 0) {
+        DR_TRY(dr_queue_legal_holds(q, true, take_known, known, err));
+    }
+    DR_JSON_EACH (mark, marks) {
+        DR_AUTO(free)
+        char *key =
+            dr_asprintf("%" JSON_INTEGER_FORMAT " %s", dr_json_get_integer(mark, "added_ms"),
+                        dr_json_get_string(mark, "hold"));
+        const json_t *is_active = json_object_get(known, key);
+        bool is_left_over = false;
+        DR_TRY(json_is_false(is_active) ? is_own(q, mark, &is_left_over, err) : DR_OK);
+        if (is_left_over && may_write) {
+            DR_UNUSED const enum dr_code ignored = remove_mark(store, mark, &(struct dr_err){});
+        } else if (!is_left_over && !json_is_true(is_active)) {
+            DR_TRY(dr_json_add(foreign, json_incref(mark), err));
+        }
+    }
+    return DR_OK;
 }
 
 /* `shown` is a table, with or without its database. */
@@ -213,56 +237,91 @@ static enum dr_code guard_tables(struct dr_store *store, const struct dr_plan *p
     return DR_OK;
 }
 
-/* Its condition is not known, so the mark stands for holds on whole tables. They go to a second
- * handle, because the plan still borrows what the first has read. */
-static enum dr_code guard_mark(const struct dr_plan *p, const json_t *mark, struct dr_err *err)
+/* Its condition is not known, so a mark stands for holds on whole tables. */
+static void obey_mark(struct dr_store *store, const json_t *mark)
 {
-    struct dr_store *store = nullptr;
     DR_AUTO(json) json_t *holds = json_deep_copy(json_object_get(mark, "tables"));
     DR_JSON_EACH (hold, holds) {
         (void)json_object_update_new(
             hold,
             json_pack("{s:s, s:b}", "name", dr_json_get_string(mark, "hold"), "certain", true));
     }
-    DR_TRY(dr_store_open(p->request->store_url, &store, err));
     dr_store_set_legal_holds(store, holds);
-    const enum dr_code rc = guard_tables(store, p, err);
-    dr_store_close(store);
-    return rc;
 }
 
-static enum dr_code refuse(const struct dr_plan *p, const json_t *mark, struct dr_err *err)
+static enum dr_code refuse(const char *target, const char *url, const json_t *mark,
+                           struct dr_err *err)
 {
     char when[WHEN_BYTES];
-    char url[DR_URL_BYTES];
+    char shown[DR_URL_BYTES];
     const char *name = dr_json_get_string(mark, "hold");
-    return dr_fail(
-        err, DR_REFUSED,
-        "%s is under legal hold %.100s, which this state does not know; installation %.32s added "
-        "it on %.10s. Run the job with that one's --data, --state or --server. Only if the hold "
-        "has "
-        "ended, remove its mark: drover legal-hold release %s --url %s",
-        p->target, name, dr_json_get_string(mark, "installation"),
-        dr_wall_text(dr_json_get_integer(mark, "added_ms"), when, sizeof when),
-        dr_shell_quote(name).text,
-        dr_shell_quote(dr_named_show(p->request->store_url, url, sizeof url)).text);
+    return dr_fail(err, DR_REFUSED,
+                   "%s is under legal hold %.100s, which this state does not know; installation "
+                   "%.32s added it on %.10s. Run the job with that one's --data, --state or "
+                   "--server. Only if the hold has ended, remove its mark: drover legal-hold "
+                   "release %s --url %s",
+                   target, name, dr_json_get_string(mark, "installation"),
+                   dr_wall_text(dr_json_get_integer(mark, "added_ms"), when, sizeof when),
+                   dr_shell_quote(name).text,
+                   dr_shell_quote(dr_named_show(url, shown, sizeof shown)).text);
+}
+
+static enum dr_code guard_own_table(const struct dr_plan *p, struct dr_err *err)
+{
+    for (uint32_t i = 0; i < p->part_count; i++) {
+        const char *name = dr_or_empty(p->part[i]->collection);
+        const char *dot = strrchr(name, '.');
+        if (strcmp(dot != nullptr ? dot + 1 : name, DR_LEGAL_MARKS) == 0) {
+            return dr_fail(
+                err, DR_REFUSED,
+                "%s has the marks of legal holds; drover legal-hold release removes them", name);
+        }
+    }
+    return DR_OK;
 }
 
 enum dr_code dr_legal_hold_guard_marks(struct dr_queue *q, const struct dr_plan *p,
                                        struct dr_store *store, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *marks = nullptr;
-    if (store == nullptr || p->request->is_only_read || p->request->source_op != 0) {
+    const struct dr_request *r = p->request;
+    DR_AUTO(json) json_t *foreign = json_array();
+    if (store == nullptr || r->is_only_read || r->source_op != 0) {
         return DR_OK;
     }
-    DR_TRY(read_marks(store, p->request->database, &marks, err));
-    DR_JSON_EACH (mark, marks) {
-        bool is_recognized = false;
-        DR_TRY(is_known(q, mark, &is_recognized, err));
-        const enum dr_code rc = is_recognized ? DR_OK : guard_mark(p, mark, err);
-        if (rc != DR_OK) {
-            return rc == DR_REFUSED ? refuse(p, mark, err) : rc;
+    DR_TRY(guard_own_table(p, err));
+    DR_TRY(read_foreign_marks(q, store, r->database, !r->is_dry_run, foreign, err));
+    if (json_array_size(foreign) == 0) {
+        return DR_OK;
+    }
+    struct dr_store *second = nullptr; /* the plan still borrows what the first handle has read */
+    enum dr_code rc = dr_store_open(r->store_url, &second, err);
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(foreign); i++) {
+        obey_mark(second, json_array_get(foreign, i));
+        rc = guard_tables(second, p, err);
+        if (rc == DR_REFUSED) {
+            rc = refuse(p->target, r->store_url, json_array_get(foreign, i), err);
         }
     }
-    return DR_OK;
+    dr_store_close(second);
+    return rc;
+}
+
+enum dr_code dr_legal_hold_guard_marks_on(struct dr_queue *q, const char *url, const char *table,
+                                          struct dr_err *err)
+{
+    DR_AUTO(json) json_t *foreign = json_array();
+    struct dr_store *store = nullptr;
+    DR_TRY(dr_store_open(url, &store, err));
+    const struct dr_sqldb *db = dr_store_connection(store);
+    const char *schema = db != nullptr ? dr_sqldb_info(db)->schema : "main";
+    enum dr_code rc = read_foreign_marks(q, store, schema, false, foreign, err);
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(foreign); i++) {
+        obey_mark(store, json_array_get(foreign, i));
+        rc = dr_store_guard_legal_table(store, schema, table, err);
+        if (rc == DR_REFUSED) {
+            rc = refuse(table, url, json_array_get(foreign, i), err);
+        }
+    }
+    dr_store_close(store);
+    return rc;
 }

@@ -631,7 +631,12 @@ static enum dr_code mark_and_keep(struct dr_queue *q, struct addition *a, struct
     }
     DR_TRY(rc);
     dr_fault_point("legal.marked");
-    return keep(q, a, err);
+    DR_TRY(keep(q, a, err));
+    /* The same hold may have been added at the same moment, with a mark that replaced this one. */
+    struct dr_legal_row stored = {.name = a->row.name};
+    DR_TRY(dr_queue_legal_holds(q, false, take_first_time, &stored, err));
+    const bool has_lost = stored.added_at != 0 && stored.added_at != first.added_at;
+    return has_lost ? mark_places(q, a, &stored, err) : DR_OK;
 }
 
 enum dr_code dr_legal_hold_add(struct dr_queue *q, const json_t *request, const char *by,

@@ -14,6 +14,7 @@
 #include "sql/table/table.h"
 #include "sql/text/traits.h"
 #include "store/handle.h"
+#include "store/legal_hold.h"
 #include "store/relational.h"
 
 constexpr int PARTITIONS_MAX = 8;
@@ -130,12 +131,15 @@ enum dr_code dr_outline_add_table(json_t *tables, json_t *table, struct dr_err *
 
 /* The parameter is a schema, or '' for the default. */
 static const char *const table_lists[] = {
-    [DR_SQL_MARIADB] = "SELECT TABLE_SCHEMA, TABLE_NAME FROM information_schema.TABLES WHERE "
-                       "TABLE_SCHEMA = COALESCE(NULLIF(?, ''), DATABASE()) AND TABLE_TYPE IN "
-                       "('BASE TABLE', 'SYSTEM VERSIONED') ORDER BY 1, 2",
+    [DR_SQL_MARIADB] =
+        "SELECT TABLE_SCHEMA, TABLE_NAME FROM information_schema.TABLES WHERE "
+        "TABLE_SCHEMA = COALESCE(NULLIF(?, ''), DATABASE()) AND TABLE_TYPE IN "
+        "('BASE TABLE', 'SYSTEM VERSIONED') AND TABLE_NAME <> '" DR_LEGAL_MARKS "' ORDER BY 1, 2",
     [DR_SQL_POSTGRES] = postgres_outline_sql,
-    [DR_SQL_SQLITE] = "SELECT schema, name FROM pragma_table_list WHERE schema = 'main' AND ? IN "
-                      "('', schema) AND type = 'table' AND name NOT GLOB 'sqlite_*' ORDER BY 2",
+    [DR_SQL_SQLITE] =
+        "SELECT schema, name FROM pragma_table_list WHERE schema = 'main' AND ? IN "
+        "('', schema) AND type = 'table' AND name NOT GLOB 'sqlite_*' AND name <> '" DR_LEGAL_MARKS
+        "' ORDER BY 2",
 };
 
 static enum dr_code take_name(void *names, const struct dr_value *v, uint32_t count,

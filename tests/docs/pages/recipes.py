@@ -92,7 +92,8 @@ def serve(host):
     host.db.sql(samples.SHOP)
     os.environ.update(DROVER_TOKEN="t" * 32, PYTHONPATH=str(ROOT / "clients"))
     host.write("tokens", f"operate:airflow:{os.environ['DROVER_TOKEN']}\n")
-    host.daemon("drover serve --tokens tokens")
+    host.write("daemon.yaml", "stores: {shop: 'postgres://app@db/shop'}")
+    host.daemon("drover serve --tokens tokens --config daemon.yaml")
 
 
 def check(host):

@@ -13,7 +13,8 @@ import ssl
 import sys
 
 import paths
-from harness import DROVER, Failed, ask, listening, must, run_command, run_each, same, scratch_folder, until
+from harness import (DROVER, Failed, ask, for_any_store, listening, must, run_command, run_each, same, scratch_folder,
+                     until)
 from ports import reserve_port
 from tcp_proxy import Rule, TcpProxy
 
@@ -40,7 +41,7 @@ class Site:
 
     def serve(self, *words, data="data"):
         command = [DROVER, "serve", "--no-catalog", "--listen", f"127.0.0.1:{self.port}", "--data", self.folder / data,
-                   "--tokens", self.folder / "tokens", *words]
+                   "--tokens", self.folder / "tokens", *for_any_store(self.folder / "config"), *words]
         self.daemon = self.stack.enter_context(listening(command, self.port))
 
     def kill(self):

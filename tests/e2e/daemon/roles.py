@@ -78,7 +78,8 @@ class Caller:
 
 @contextlib.contextmanager
 def daemon(folder, stores=(), env=(), **config):
-    folder.write("data/drover.json", {"stores": {"shop": f"sqlite:{folder.path}/app.db", **dict(stores)}, **config})
+    config = {"stores": {"shop": f"sqlite:{folder.path}/app.db", **dict(stores)}, "named_stores_only": False, **config}
+    folder.write("data/drover.json", config)
     folder.write("tokens", "".join(f"{role}:t{n}:{token_of(role)}\n" for n, role in enumerate(ROLES)))
     (folder.path / "tokens").chmod(0o600)
     folder.env = {name: value for name, value in folder.env.items()

@@ -14,6 +14,8 @@ operator=operator-0123456789abcdef
 admin=admin-0123456789abcdef
 printf 'read:reader-0123456789abcdef\noperate:console:%s\nadmin:root:%s\n' $operator $admin >"$top/tokens"
 chmod 600 "$top/tokens"
+mkdir -p "$DROVER_DATA"
+echo '{"named_stores_only": false}' >"$DROVER_DATA/drover.json"
 port=$(reserve_port)
 url=http://127.0.0.1:$port
 token=$operator
@@ -153,7 +155,7 @@ for a in a1 a2 a3; do
         redis-cli -p "$redis" set "stats/{service:2007}/cinstance:$a/metric:m1/day:$d" 8
     done
 done >/dev/null
-printf '{"redis_stats": {"store": "redis://127.0.0.1:%s", "archive_days": 3}}' "$redis" >"$DROVER_DATA/drover.json"
+printf '{"named_stores_only": false, "redis_stats": {"store": "redis://127.0.0.1:%s", "archive_days": 3}}' "$redis" >"$DROVER_DATA/drover.json"
 keys() { redis-cli -p "$redis" --scan --pattern "$1" | wc -l; }
 start
 span='"metrics":["m1"],"from":1576454400,"to":1576627199'

@@ -351,7 +351,7 @@ def only_admin_gets_the_login_of_the_state(site):
     site.state.sql("CREATE TABLE public.beside (id int PRIMARY KEY);")
     plan = *purge("beside", url), "--dry-run"
     for config, code in ({}, UNREACHABLE), ({"stores": {"also": url}}, 0):
-        machine = Machine(site, config=config)
+        machine = Machine(site, config=config | {"named_stores_only": False})
         machine.env.update(DROVER_STATE=url, P=site.state.password)
         operate, admin = start_with_tokens(machine)
         run(machine, *plan, **admin)

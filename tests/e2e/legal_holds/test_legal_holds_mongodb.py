@@ -48,6 +48,16 @@ def held_documents_stay_in_a_purge_and_a_drop(s):
     same((s.values("orders"), s.values("other")), (list(range(4, 200, 10)), []))
 
 
+def another_installation_and_a_lost_field_refuse_the_job(s):
+    s.fill("orders", orders(20), "at")
+    hold(s, "four", "--table", "orders", "--filter", "{account: 4}")
+    assert "legal hold four" in s.refusal(REFUSED, *by_age("orders"), "--data", f"{s.drover.folder}/other")
+    s.run(update="orders", updates=[{"q": {}, "u": {"$rename": {"account": "customer"}}, "multi": True}])
+    assert "account" in s.refusal(REFUSED, *by_age("orders"))
+    s.drover.run("legal-hold", "release", "four")
+    same(s.purge(*by_age("orders"), "--data", f"{s.drover.folder}/other"), 10)
+
+
 def a_hold_in_mid_run_and_a_renamed_collection(s):
     s.fill("orders", orders(), "at")
     s.killed("erase.before@3=kill", *by_age("orders"), "--batch-min", "20", "--batch-max", "20")
@@ -160,6 +170,7 @@ def a_hold_means_the_same_to_every_job(s):
 
 if __name__ == "__main__":
     sys.exit(run_cases([held_documents_stay_in_a_purge_and_a_drop, a_hold_in_mid_run_and_a_renamed_collection,
+                        another_installation_and_a_lost_field_refuse_the_job,
                         an_archive_from_before_a_renaming_stays, held_files_keep_their_chunks, held_measurements_stay,
                         a_count_follows_a_renaming_and_sees_every_loss,
                         what_the_server_removes_is_warned_of_and_left_to_health, an_id_is_held_in_each_of_its_types,

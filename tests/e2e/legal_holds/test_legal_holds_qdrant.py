@@ -28,6 +28,7 @@ def held_points_stay_under_any_name(s):
     assert len(s.points()) == 64
     s.drover("qdrant", "reshard", "--url", s.server.url, "--collection", s.name, "--alias", "held_alias",
              "--shard-key-field", "tenant", "--yes", code=REFUSED)
+    s.drover(*purge, "--data", f"{s.folder}/other", code=REFUSED)
     s.drover("legal-hold", "release", "low")
     s.drover(*hold)
     again = s.json(*purge)

@@ -7,7 +7,7 @@ import sys
 
 import paths  # noqa: F401
 from redis_cases import REDIS, case, main
-from harness import BLOCKED, KILLED, UNHEALTHY
+from harness import BLOCKED, KILLED, REFUSED, UNHEALTHY, run_drover
 
 
 def hold(site, name, url, *words):
@@ -37,6 +37,18 @@ def held_keys_are_neither_deleted_nor_given_an_expiry(site):
     server("SET", "user:3:name", 1)
     site.run("redis", "purge", "--url", server.url, "--keys-from", f"{site.folder}/keys", "--irreversible", "--yes")
     assert server.contents() == held
+
+
+@case(REDIS)
+def another_installation_is_refused_until_the_release(site):
+    server = site.server()
+    server.many(("SET", f"user:{n}", n) for n in range(5))
+    hold(site, "one", server.url, "--key", "user:1")
+    purge = "redis", "purge", "--url", server.url, "--match", "user:*", "--allow-scan", "--yes"
+    run_drover(f"{site.folder}/other", *purge, code=REFUSED)
+    site.run("legal-hold", "release", "one")
+    run_drover(f"{site.folder}/other", *purge)
+    assert server("DBSIZE") == 0
 
 
 @case(REDIS)

@@ -14,8 +14,8 @@ import urllib.parse
 import paths  # noqa: F401
 from client_lib import Folder
 from legal_holds_site import open_site
-from harness import (ALL, DROVER, INNODB, INPUT, KILLED, NOT_FOUND, REFUSED, SERVERS, ask, case, run_cases, run_drover,
-                     running, until)
+from harness import (ALL, DROVER, INNODB, INPUT, KILLED, NOT_FOUND, REFUSED, SERVERS, ask, case, for_any_store,
+                     run_cases, run_drover, running, until)
 
 QUICK = ("sqlite", "postgres")
 
@@ -306,7 +306,7 @@ def adding_and_releasing_need_their_own_role(s):
     (folder.path / folder.write("tokens", f"admin:boss:{tokens['boss']}\nread+holds:counsel:{tokens['counsel']}\n")
      ).chmod(0o600)
     hold = {"name": "h", "store": s.url, "table": "served", "where": "account = 4", "reason": "case 17"}
-    with folder.daemon("--no-catalog", "--tokens", "tokens") as port:
+    with folder.daemon("--no-catalog", "--tokens", "tokens", *for_any_store(folder.path / "config")) as port:
         def call(who, path, body=None):
             status, text = ask(port, "GET" if body is None else "POST", path, body, {"api-key": tokens[who]})
             return status, json.loads(text)

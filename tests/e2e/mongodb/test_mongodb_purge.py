@@ -274,15 +274,18 @@ def one_tenant_goes_from_every_collection(site):
     same(site.contents(*names), before)
 
 
-def a_collation_that_selects_other_spellings_needs_a_decision(site):
+def a_tenant_is_compared_exactly(site):
     for strength in 2, 3:
         site.run(create=f"c{strength}", collation={"locale": "en", "strength": strength})
         site.fill(f"c{strength}", [{"t": t} for t in ("aB3x", "Ab3X", "other")], "t")
-    plan = site.refusal(REFUSED, "--tenant", "t=aB3x")
-    assert "collation of app.c2" in plan and "collation of app.c3" not in plan, plan
-    ranked = "--collection", "c2", "--keep-newest", "1", "--newest-by", "t", "--accept", "other-spellings:app.c2"
-    plan = site.drover.run(*site.words("--tenant", "t=aB3x", *ranked, "--dry-run")).stdout
-    assert plan.count("collation of app.c2") == 1 and "t of app.c2 is text" in plan, plan
+    plan = site.refusal(REFUSED, "--collection", "c2", "--older-than", "1d", "--column", "_id", "--tenant-column", "t",
+                        "--tenant-age", "aB3x=2d")
+    assert "collation of app.c2" in plan, plan
+    same(site.purge("--tenant", "t=aB3x"), 2)
+    same(site.drover.json("tenant", "drop", "--url", site.servers.url, "--database", DB, "--tenant", "t=other",
+                          "--yes")["items"]["done"], 2)
+    same([site.values(name, "t") for name in ("c2", "c3")], [["Ab3X"], ["Ab3X"]])
+    assert "6mo" in site.refusal(INPUT, "--collection", "c2", "--older-than", "6m", "--column", "_id")
 
 
 def fill_files(site):
@@ -623,7 +626,7 @@ def a_policy_without_documents_to_delete_has_a_quiet_night(site):
         """The items, and whether there was a warning."""
         file.write_text(json.dumps({"policies": {"p": {
             "store": site.servers.url, "database": DB, "collection": "accounts", "approve_above": 1000,
-                                                       "schedule": "@daily",
+            "schedule": "@daily",
             "older_than": {"field": "closed", "age": "30d"}, **keys}}}))
         run, = site.drover.json("--policies", str(file), "policy", "run", "p")["runs"]
         return run["items"], run["reason"] is not None
@@ -632,7 +635,9 @@ def a_policy_without_documents_to_delete_has_a_quiet_night(site):
         same(night(), (0, True))  # not even the database exists
         site.run(create="accounts")
         same(night(), (0, False))
-        site.fill("accounts", [{"_id": i} for i in range(50)] + [{"_id": 50, "closed": date(99)}], "closed")
+        site.fill("accounts", [{"_id": i} for i in range(50)], "closed")
+        assert "closed" in site.drover.run("--policies", str(file), "policy", "run", "p", exit_code=REFUSED).stderr
+        site.fill("accounts", [{"_id": 50, "closed": date(99)}])
         same(night(), (1, False))
         same(night(), (0, True))
         same(night(keep_newest={"count": 1, "by": "closed"}), (0, True))
@@ -645,7 +650,7 @@ CASES = [a_policy_without_documents_to_delete_has_a_quiet_night,
          an_unclear_unit_is_refused_and_a_wrong_one_deletes_nothing,
          ages_are_read_as_in_other_stores, tenants_have_their_own_ages, the_newest_of_each_parent_stay,
          a_resumed_purge_keeps_its_cutoff, a_purge_works_over_http, one_tenant_goes_from_every_collection,
-         a_collation_that_selects_other_spellings_needs_a_decision, what_the_collation_ranks_first_stays,
+         a_tenant_is_compared_exactly, what_the_collation_ranks_first_stays,
          files_go_and_come_back_with_their_chunks, a_file_that_changes_after_the_plan_keeps_its_chunks,
          files_are_whole_whenever_a_purge_ends, a_file_is_restored_and_in_conflict_as_a_whole,
          a_stop_between_the_two_deletes_strands_no_chunks, old_chunks_never_join_a_newer_file,

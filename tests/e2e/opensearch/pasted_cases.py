@@ -3,7 +3,7 @@
 import itertools
 import json
 
-from harness import INPUT, REFUSED, ask, same, serving
+from harness import INPUT, REFUSED, ask, for_any_store, same, serving
 from search_site import NEW, OLD, case
 
 MAPPINGS = {"properties": {"tenant": {"type": "keyword"}, "status": {"type": "keyword"}, "bytes": {"type": "long"},
@@ -91,7 +91,8 @@ def a_hold_takes_the_names_and_the_texts_of_a_purge(site):
     token = "holds-token-0123456789abcdef0123"
     (site.folder / "tokens").write_text(f"holds:ann:{token}\n")
     (site.folder / "tokens").chmod(0o600)
-    with serving("--data", site.data, "--tokens", site.folder / "tokens", variables=site.variables) as daemon:
+    with serving("--data", site.data, "--tokens", site.folder / "tokens", *for_any_store(site.folder / "config"),
+                 variables=site.variables) as daemon:
         hold = {"name": "two", "store": site.url, "reason": "audit", "index": site.name, "query": "status : closed"}
         same(ask(daemon.port, "POST", "/legal-holds", hold, {"Authorization": f"Bearer {token}"})[0], 200)
     same([hold["selection"] for hold in site.json("legal-hold", "list")["legal_holds"]],

@@ -2,7 +2,7 @@
 """What every store has: legal holds, policies, the erasure of a person, and the daemon."""
 import json
 
-from harness import INPUT, REFUSED, UNHEALTHY, ask, ask_json, same, serving, until
+from harness import INPUT, REFUSED, UNHEALTHY, ask, ask_json, for_any_store, same, serving, until
 from search_site import BY_AGE, NEW, OLD, OPENSEARCH, case, make_documents
 from subject_maps import review
 
@@ -167,7 +167,8 @@ def the_daemon_runs_the_job_and_keeps_its_own_keys(site):
     (site.folder / "tokens").write_text("operate:ann:operator-token-0123456789abcdef\n")
     (site.folder / "tokens").chmod(0o600)
     job = {"kind": "opensearch.purge", "store": site.url, "index": site.name, "query": {"term": {"tenant": 1}}}
-    with serving("--data", site.data, "--tokens", site.folder / "tokens", variables=site.variables) as daemon:
+    with serving("--data", site.data, "--tokens", site.folder / "tokens", *for_any_store(site.folder / "config"),
+                 variables=site.variables) as daemon:
         def post(**more):
             return ask(daemon.port, "POST", "/operations", job | more,
                        {"Authorization": "Bearer operator-token-0123456789abcdef"})[0]

@@ -26,6 +26,7 @@ const notified = (id, event, status) => until(() => webhook.received.find(
 run(`${build}/drover-sample`, top, String(ROWS), 'acme', 'globex', 'initech', 'umbrella');
 fs.mkdirSync(`${top}/data`, {mode: 0o700});
 fs.writeFileSync(`${top}/data/drover.json`, JSON.stringify({
+  named_stores_only: false,
   notify: {webhook: `http://127.0.0.1:${receiver.address().port}/`, command: `tee -a ${top}/hook`},
   alerts: {command: 'false'},
   threads: 8, // the slow drop keeps four busy

@@ -65,8 +65,7 @@ class ApprovalSite(Site):
 
     def write(self, name="p", **keys):
         keys = {"store": self.url, "table": "t", "approve_above": 1000, "schedule": "15 3 * * *", "timezone": "UTC",
-                "allow_scan": True,
-                **keys}
+                "allow_scan": True, **keys}
         (self.data / "policies.json").write_text(json.dumps({"policies": {name: keys} if name else {}}))
 
     def policy(self, *args, codes=(0,)):
@@ -324,6 +323,35 @@ def add_days(site, first, last, each):
 
 def nights(site, *numbers, name="p"):
     return [site.night(number) or site.run(name) for number in numbers]
+
+
+@case("sqlite")
+def a_first_run_waits_until_somebody_confirms_it(site):
+    site.write(**BY_AGE, approve_above=None)
+    site.add((1, 1, "''", 0))
+    assert site.run() is None, "nothing is due"
+    site.add(*[(1, 1, "''", 99)] * 5)
+    site.night(1)
+    assert site.policy("run", "--due", "--yes", codes=(REFUSED,))["runs"][0]["cause"] == site.run() == "first_run"
+    assert len(site.selected()) == 6 and site.is_alarm()
+    assert site.policy("run", "p", "--yes")["runs"][-1]["items"] == 5
+    site.add(*[(1, 1, "''", 99)] * 5)
+    assert site.run() is None and len(site.selected()) == 1
+
+
+@case("sqlite")
+def an_approved_count_is_a_limit(site):
+    site.write(where="a = 1")
+    site.add((1, 1, "''", 0), *[(2, 1, "''", 0)] * 20, *[(9, 1, "''", 0)] * 20)
+    assert site.run() is None
+    site.write(where="a < 3")
+    assert site.run() == "widened"
+    site.add(*[(2, 1, "''", 0)] * 5)
+    site.approve()
+    assert site.run() == "larger" and len(site.selected()) == 45
+    site.add((2, 1, "''", 0))
+    site.approve()
+    assert site.run() is None and len(site.selected()) == 20
 
 
 @case("sqlite")

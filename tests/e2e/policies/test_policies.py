@@ -606,15 +606,23 @@ def a_daemon_reloads_and_keeps_the_old_policies(site):
         until(lambda: "\ndrover_policy_file_wrong 1\n" in fetch(daemon, "/metrics"))
         assert 'drover_policy_last_run_items{policy="p"} 10\n' in fetch(daemon, "/metrics")
         site.add(1, 5)
+        remote(daemon, "run", "p", code=REFUSED)
+        swap_config_map(site, 4, site.text(p={"where": "id <= 20"}, new={"where": "id > 99", "approve_above": None}))
+        until(lambda: not remote(daemon, "list")["file"]["error"])
         assert remote(daemon, "run", "p")["runs"][0]["items"] == 5
+        assert remote(daemon, "run", "new", code=REFUSED)["runs"][0]["cause"] == "first_run"
+        assert remote(daemon, "run", "new", "--yes")["runs"][0]["items"] == 1
         daemon.send_signal(signal.SIGTERM)
         assert daemon.wait(60) == 0
     site.file.unlink()
     site.add(1, 3)
     site.at("2031-01-02T03:16")
     with site.daemon() as daemon:
-        until(lambda: site.left() == 80)
-        assert remote(daemon, "list")["file"]["error"]
+        until(lambda: remote(daemon, "list")["file"]["error"])
+        remote(daemon, "run", "p", code=REFUSED)
+        assert site.left() == 82
+        site.write(p={"where": "id <= 20"})
+        until(lambda: site.left() == 79)
         site.write()
         until(lambda: remote(daemon, "list") == {"file": {"path": str(site.file), "error": None}, "policies": []})
 

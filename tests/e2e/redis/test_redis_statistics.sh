@@ -27,7 +27,7 @@ one_server() { # sets a and url
 }
 purge() { "$drover" redis purge-stats "$@"; }
 period="--from 2019-12-10 --to 2019-12-12 --overlapping"
-all_apps="--application app0 --application app1 --metric m0 --metric m1"
+all_apps="--application app0 --application app1 --metric m0 --metric m1 --service-totals"
 
 # The message names the field, and nothing is enqueued.
 bad_input() {
@@ -84,6 +84,13 @@ past_period() {
     redis-cli -p "$a" rpush 'stats/{service:7}/metric:m/day:20190106' not-a-counter >/dev/null
     kept=$($tool digest "$a")
     january="--service 7 --application a --metric m --from 20190101 --to 2019/01/31"
+    for way in keys scan; do
+        put metric:m/month:20190101 cinstance:a/metric:m/hour:2019013123
+        expect 0 "one application by $way" -- purge $url $january --strategy $way --yes --quiet
+        same "$way leaves the service's total" "$(redis-cli -p "$a" del 'stats/{service:7}/metric:m/month:20190101')" 1
+        same "$way takes the application's key" "$($tool digest "$a")" "$kept"
+    done
+    january="$january --service-totals"
     for way in "keys" "scan" "keys --irreversible" "scan --irreversible" "auto"; do
         put metric:m/month:20190101 cinstance:a/metric:m/hour:2019013123 cinstance:a/response_code:N/A/week:20190107
         expect 0 "January by $way" -- purge $url $january --strategy $way --yes --quiet

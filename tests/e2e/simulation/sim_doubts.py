@@ -116,6 +116,17 @@ def recount_beside_a_delete_trigger(history):
         history.violate(5, "a recount needs consent", answer)
 
 
+def purge_from_a_second_installation(history, job):
+    """A colleague has the same configuration and a data folder of their own, which knows no hold."""
+    terminal, model = history.terminal, history.model
+    due = {key for key in keys_of(model.rows, job.selection.table) if job.selection.test(model.rows[key])}
+    if not due & model.held() or not is_quiet(history):
+        return
+    own = "--data", "second", "--config", "data/drover.yaml", "--state", "", "--archive", ""
+    answer = terminal.run(*job.words(), *own)
+    judge_refusal(history, answer, "a purge from a second installation", "which this state does not know")
+
+
 def with_doubts(moves, seed):
     dice = random.Random(f"doubts {seed}")
     if dice.random() >= SHARE_WITH_DOUBTS:
@@ -124,6 +135,7 @@ def with_doubts(moves, seed):
     folders = ((purge_folders, {"job": job, "way": dice.choice(WAYS)}) for job in dice.sample(FOLDER_PURGES, 2))
     guarded = ((step, {}) for step in (purge_beside_a_hidden_child, purge_under_row_security, purge_beside_triggers,
                                        recount_beside_a_delete_trigger))
-    for move in *folders, *guarded:
+    second = [(purge_from_a_second_installation, {"job": job}) for job in dice.sample(PURGES[:4], 2)]
+    for move in *folders, *guarded, *second:
         moves.insert(dice.randrange(2, len(moves)), move)  # some steps must come first
     return moves

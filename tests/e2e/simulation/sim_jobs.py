@@ -429,11 +429,11 @@ class Hold:
 
 
 def hold_rows(table, where, test):
-    """`test` gives None where the condition is NULL. Such rows are held against everything but erasures."""
+    """`test` gives None where the condition is NULL. Such rows may stay too."""
     def keys_with(result):
         return lambda rows: {key for key in keys_of(rows, table) if test(rows[key], rows) is result}
-    return Hold(("--url", "app", "--table", table, *(("--where", where) if where else ())), keys_with(True),
-                keys_with(None))
+    return Hold(("--url", "app", "--table", table, *(("--where", where) if where else ()), "--without-children"),
+                keys_with(True), keys_with(None))
 
 
 def hold_elsewhere(place, person):

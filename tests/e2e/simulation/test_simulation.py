@@ -189,6 +189,16 @@ def doubt_stops_the_job(site):
 
 
 @case("sqlite", long=("postgres", "mariadb"))
+def a_second_installation_leaves_held_rows(site):
+    second = sim_doubts.purge_from_a_second_installation, {"job": PURGES[2]}
+    moves = [(sim_steps.add_hold, {"hold": HOLDS[0]}), second, (sim_steps.release_hold, {"back": 0}),
+             (sim_steps.add_hold, {"hold": HOLDS[6]}), second, (sim_steps.purge, {"job": PURGES[2], "way": None})]
+    game = Game(site, moves, lambda name: False)
+    same(game.violation, None, game.script)
+    same("a purge from a second installation is refused" in game.met, True)
+
+
+@case("sqlite", long=("postgres", "mariadb"))
 def totals_outlast_the_records(site):
     """Few seeds prune after a rollback or a restore, or are killed while they do."""
     def run(step, **choices):

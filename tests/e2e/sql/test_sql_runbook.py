@@ -8,7 +8,7 @@ import re
 import sys
 
 import paths  # noqa: F401
-from harness import KILLED, case, run_cases, serving, start_over, wait_for
+from harness import KILLED, case, for_any_store, run_cases, serving, start_over, wait_for
 from sql_site import open_site
 
 MYSQL = ("mariadb", "mysql")
@@ -324,7 +324,7 @@ def only_readers_of_archives_see_checks(site):
     tokens = pathlib.Path(site.folder + ".tokens")
     tokens.write_text("operate:plain:plain-0123456789abcdef\noperate+rows:reader:reader-0123456789abcdef\n")
     tokens.chmod(0o600)
-    with serving("--data", site.data, "--tokens", str(tokens)) as daemon:
+    with serving("--data", site.data, "--tokens", str(tokens), *for_any_store(tokens)) as daemon:
         for n, name in enumerate(("plain", "reader"), 1):
             token = pathlib.Path(site.folder + ".token")
             token.write_text(f"{name}-0123456789abcdef")

@@ -236,6 +236,14 @@ def case_override_node_has_the_copies():
           any(line["severity"] == "WARNING" for line in e.lines()), e.log)
 
 
+def case_any_node_may_share_data_by_key_id():
+    w.old(range(11, 13), node=1)
+    w.users([(512, 1, None)], email="user12@example.com", state="aabbccdd", generation=1234)
+    e = once()
+    same("the record stays with its data", (e.code, e.result()["purged"], e.result()["kept"]), (DONE, 1, 1))
+    same("requests", w.nodes.report(1)["deleted"], [11])
+
+
 def case_nodeless_records_go_without_a_request():
     w.users([(1, None, 2 * DAY_S), (2, 77, 2 * DAY_S)])
     e = once("--max-records", 1)

@@ -12,6 +12,7 @@
 #include "base/hash.h"
 #include "base/json_build.h"
 #include "base/words.h"
+#include "store/legal_hold.h"
 
 constexpr int CHUNK_PAGE = 1000;
 
@@ -146,11 +147,17 @@ static enum dr_code use_sharded(struct mongodb_store *s, const bson_t *entry, co
     return DR_OK;
 }
 
+/* No job may take the marks of legal holds either. */
+static bool is_system(const char *name)
+{
+    return dr_starts_with(name, "system.") || strcmp(name, DR_LEGAL_MARKS) == 0;
+}
+
 static enum mongodb_kind kind_of_listed(const bson_t *listed, const char *name)
 {
     bson_t options;
     const char *type = mongodb_text(listed, "type");
-    if (dr_starts_with(name, "system.")) {
+    if (is_system(name)) {
         return MONGODB_SYSTEM;
     }
     if (strcmp(type, "view") == 0) {
@@ -228,7 +235,7 @@ static enum dr_code read_layout(struct mongodb_store *s, const char *ns, struct 
                    mongodb_document(entry, "key", &key)
                ? use_sharded(s, entry, &key, err)
                : use_listed(s, err));
-    if (dr_starts_with(s->coll.name, "system.")) {
+    if (is_system(s->coll.name)) {
         s->coll.kind = MONGODB_SYSTEM;
     }
     return DR_OK;

@@ -8,6 +8,7 @@
 #include "base/words.h"
 #include "data/warning.h"
 #include "store/filter_fit.h"
+#include "store/legal_hold.h"
 
 constexpr int BYTES_STEP = 1 << 20;
 
@@ -228,7 +229,8 @@ static const char **list_tables(struct dr_sql_script *x, const char *schema, siz
                       "pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE "
                       "n.nspname = ?::text AND c.relkind IN ('r', 'p', 'v', 'm', "
                       "'f') AND NOT c.relispartition"
-                    : "SELECT TABLE_NAME FROM information_schema.TABLES WHERE TABLE_SCHEMA = ?");
+                    : "SELECT TABLE_NAME FROM information_schema.TABLES WHERE TABLE_SCHEMA = ? "
+                      "AND TABLE_NAME <> '" DR_LEGAL_MARKS "'");
     const char **name = dr_arena_array(x->arena, rows.count + 1, sizeof *name);
     for (size_t i = 0; i < rows.count; i++) {
         name[i] = dr_sql_format(x, "%s.%s", schema, dr_sql_cell(&rows, i, 0));

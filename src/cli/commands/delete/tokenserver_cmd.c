@@ -223,9 +223,22 @@ struct hold_watch {
     struct dr_cli *cli;
     const char *url;
     int64_t version; /* of the holds that allowed it */
-    dr_mono_ms next_look;
+    dr_mono_ms next_look, next_look_for_marks;
     struct dr_err why;
 };
+
+/* The purge itself reports a database that is down, and waits for it. */
+static enum dr_code look_at_marks(struct hold_watch *w, struct dr_err *err)
+{
+    constexpr int64_t LOOK_EVERY_MS = 60000;
+    constexpr int64_t RETRY_MS = 1000;
+    if (dr_mono_now() < w->next_look_for_marks) {
+        return DR_OK;
+    }
+    const enum dr_code rc = dr_legal_hold_guard_marks_on(w->cli->queue, w->url, "users", err);
+    w->next_look_for_marks = dr_mono_now() + (rc == DR_OK ? LOOK_EVERY_MS : RETRY_MS);
+    return rc == DR_REFUSED ? rc : DR_OK;
+}
 
 static enum dr_code look_at_holds(struct hold_watch *w)
 {
@@ -242,6 +255,9 @@ static enum dr_code look_at_holds(struct hold_watch *w)
     }
     if (rc == DR_OK && version != w->version) {
         rc = dr_legal_hold_guard_sql_table(c->queue, w->url, nullptr, nullptr, "users", &err);
+    }
+    if (rc == DR_OK) {
+        rc = look_at_marks(w, &err);
     }
     c->error_source = DR_AT_STORE;
     w->version = version;

@@ -232,6 +232,12 @@ enum dr_code dr_cli_legal_release(struct dr_cli *c, int *exit_out, struct dr_err
                                              .by = c->who,
                                              .reason = dr_args_text(c->args, "note", nullptr),
                                              .url = dr_args_text(c->args, "url", nullptr)};
+    if (release.url != nullptr) {
+        DR_TRY(dr_cli_confirm(c,
+                              "This removes the hold's mark, so any other installation can delete "
+                              "the held items, even if the hold is still active.",
+                              release.name, err));
+    }
     DR_TRY(dr_cli_queue(c, release.url == nullptr, err));
     c->error_source = release.url != nullptr ? DR_AT_STORE : c->error_source;
     DR_TRY(dr_legal_hold_release(c->queue, &release, &record, err));
@@ -239,6 +245,10 @@ enum dr_code dr_cli_legal_release(struct dr_cli *c, int *exit_out, struct dr_err
     put_warnings(record);
     if (c->is_json) {
         return dr_cli_put_json(json_incref(record), err);
+    }
+    if (json_object_get(record, "released_at") == nullptr) {
+        (void)printf("the mark of legal hold %s is removed\n", release.name);
+        return DR_OK;
     }
     (void)printf("legal hold %s is released; the next run may delete what it held\n",
                  dr_json_get_text(record, "name"));

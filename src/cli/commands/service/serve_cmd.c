@@ -18,11 +18,11 @@
 #include "cli/remote/remote.h"
 #include "cli/state/state.h"
 #include "management/catalog.h"
+#include "management/owner_token.h"
 #include "sql/db/sqldb_url.h"
 #include "tables/identity.h"
 #ifdef DROVER_RAFT
 #include "collections/cluster/cluster.h"
-#include "management/owner_token.h"
 #endif
 
 constexpr int SERVE_THREADS_MAX = 256;

@@ -108,8 +108,7 @@ static enum dr_code check_desired_state(struct dr_queue *q, const struct dr_op *
 {
     switch (desired_state) {
     case DR_DESIRED_RUN:
-        if (op->status == DR_O_STOPPED && op->is_archive_expired && op->archive_until != 0 &&
-            !op->is_atomic) {
+        if (op->status == DR_O_STOPPED && op->is_archive_expired && !op->is_atomic) {
             return refuse(op, "cannot go on: its archive has expired; submit its job again", err);
         }
         if (op->status == DR_O_STOPPED && op->origin.op_id != 0) {

@@ -12,11 +12,14 @@ constexpr int64_t PAGE_ROWS = 500;
 enum dr_code dr_queue_with_old_literals(struct dr_queue *q, int64_t after, dr_wall_ms before,
                                         struct dr_id_list *out, struct dr_err *err)
 {
-    /* The first terms are those of the index operations_with_literals. */
+    /* The first terms are those of the index operations_with_literals. The job of a restore tells
+     * which rows of its source have come back, so it lasts as long as that archive. */
     static const char sql[] =
         "SELECT id FROM operations WHERE has_literals=1 AND atomic=0 AND (archive_expired=1 OR"
         " (archive_days=0 AND wish<>{wish_stop})) AND ended_at<>0 AND id>?1 AND"
-        " (archive_expired=1 OR ended_at<?2) ORDER BY id LIMIT ?3";
+        " (archive_expired=1 OR ended_at<?2) AND NOT EXISTS(SELECT 1 FROM operations s WHERE"
+        " s.id=operations.source_op AND s.archive_until<>0 AND s.archive_expired=0) ORDER BY id "
+        "LIMIT ?3";
     out->count = 0;
     return dr_q_each(&q->r, dr_q_take_into_list, out, err, sql, "iii", after, before,
                      (int64_t)DR_ID_LIST_MAX);
@@ -33,6 +36,7 @@ struct column {
 
 static const struct column columns[] = {
     COLUMN("steps", "id", "query", QUEUE_STEPS_OF_1_AFTER_2),
+    COLUMN("steps", "id", "rollback_query", QUEUE_STEPS_OF_1_AFTER_2),
     COLUMN("steps", "id", "title", QUEUE_STEPS_OF_1_AFTER_2),
     COLUMN("steps", "id", "last_error", QUEUE_STEPS_OF_1_AFTER_2),
     COLUMN("rollbacks", "id", "first_error", "op_id=?1 AND id>?2"),
