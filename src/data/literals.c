@@ -63,7 +63,7 @@ static bool is_letter(char c)
 enum reading {
     AS_STANDARD,
     WITH_ESCAPES,
-    TO_LAST_QUOTE, /* if those two differ */
+    TO_THE_END, /* of the text, if those two differ */
 };
 
 /* The length of the quoted text that begins at `at`, or 0. Its content replaces `plain`. */
@@ -72,8 +72,8 @@ static size_t read_quoted(const char *at, enum reading reading, struct dr_str *p
     const char quote = *at;
     dr_str_clear(plain);
     for (size_t i = 1; at[i] != '\0'; i++) {
-        if (reading == TO_LAST_QUOTE && at[i] == '\\' && at[i + 1] == quote) {
-            return (size_t)(strrchr(at, quote) + 1 - at);
+        if (reading == TO_THE_END && at[i] == '\\' && at[i + 1] == quote) {
+            return strlen(at);
         }
         const bool is_doubled = at[i] == quote && at[i + 1] == quote;
         const bool is_escaped =
@@ -162,7 +162,7 @@ static void split_sql(const char *sql, enum reading reading, json_t *set, struct
 char *dr_literals_hide_sql(const char *sql)
 {
     DR_AUTO(str) struct dr_str hidden = {};
-    split_sql(sql, TO_LAST_QUOTE, nullptr, &hidden);
+    split_sql(sql, TO_THE_END, nullptr, &hidden);
     return dr_strdup(dr_str_text(&hidden));
 }
 

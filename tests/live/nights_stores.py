@@ -100,4 +100,4 @@ class Carts:
                          " end", 1, f"cart:{item.owner}:{item.id}")
 
     def ids(self):
-        return {int(key.rpartition(b":")[2]) for key in self.client.keys()}
+        return {int(key.rpartition(b":")[2]) for key in self.client.keys() if key != b"drover_holds"}

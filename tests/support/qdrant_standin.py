@@ -176,6 +176,8 @@ class Qdrant:
             return self.send(method, path, text, key)
         if self.api_key and key != self.api_key:
             return 401, "Invalid API key or JWT"
+        if path == "/cluster/metadata/keys/drover-log-cut":  # a promotion of the real one's files leaves this note
+            return 200, '{"result":true,"status":"ok"}'
         body = json.loads(text) if text else {}
         with self.lock:
             if not isinstance(body, dict) or not (body.get("filter") or body.get("update_mode")):

@@ -64,8 +64,8 @@ class Server:
         self("CONFIG", "SET", "maxmemory", int(self.info()["used_memory"]) + room_bytes)
 
     def contents(self):
-        """Every key with its type, value and expiry, whatever the encoding."""
-        keys = sorted(self.client.keys())
+        """Every key with its type, value and expiry, whatever the encoding. The marks of holds are left out."""
+        keys = sorted(set(self.client.keys()) - {b"drover_holds"})
         kinds = self.many(("TYPE", key) for key in keys)
         values = self.many((READERS[kind][0], key, *READERS[kind][1:]) for key, kind in zip(keys, kinds))
         expiries = self.many(("PEXPIRETIME", key) for key in keys)

@@ -136,6 +136,19 @@ static enum dr_code needs_archive(const struct dr_plan *p, bool *is_out, struct 
     return dr_plan_has_erase_step(p, is_out, err);
 }
 
+static enum dr_code guard_plain(struct dr_plan *p, struct dr_err *err)
+{
+    bool has_rows = p->holds_rows;
+    DR_TRY(has_rows ? DR_OK : dr_plan_has_erase_step(p, &has_rows, err));
+    const bool has_own_key = p->request->erasure != nullptr;
+    if (has_rows && !has_own_key && !dr_plan_is_irreversible(p) && !dr_keyring_settings().is_off) {
+        dr_require_decision(p->warnings, DR_LOSS_DATA_AT_RISK, "plain-archive", nullptr,
+                            "whoever can read the bucket could read the archived rows; to encrypt "
+                            "them: drover key create FILE");
+    }
+    return DR_OK;
+}
+
 enum dr_code dr_promise_bucket(struct dr_queue *q, struct dr_plan *p, const char *url,
                                const char **url_out, struct dr_err *err)
 {
@@ -146,12 +159,7 @@ enum dr_code dr_promise_bucket(struct dr_queue *q, struct dr_plan *p, const char
     if (!is_needed && !is_encrypted) {
         return DR_OK;
     }
-    const bool is_private = p->request->erasure != nullptr; /* it has a key of its own */
-    if (!is_encrypted && !is_private && !dr_keyring_settings().is_off) {
-        dr_require_decision(p->warnings, DR_LOSS_DATA_AT_RISK, "plain-archive", nullptr,
-                            "whoever can read the bucket could read the archived rows; run drover "
-                            "key create first");
-    }
+    DR_TRY(is_encrypted ? DR_OK : guard_plain(p, err));
     *url_out = url;
     dr_plan_add_scope(p, "bucket", "%s", url);
     return dr_remote_check(url, err);

@@ -57,6 +57,14 @@ struct legal_unmarking {
 DR_MUST enum dr_code legal_marks_remove(struct dr_queue *q, const char *url, const char *database,
                                         struct legal_unmarking *u, struct dr_err *err);
 
+/* ---- logins.c ---- */
+
+/* Does nothing if the URL has no password. */
+DR_MUST enum dr_code legal_login_save(struct dr_queue *q, const char *name, const char *url,
+                                      struct dr_err *err);
+/* Appends that URL and forgets it. False if there is none. */
+bool legal_login_take(struct dr_queue *q, const char *name, struct dr_str *url_out);
+
 /* ---- records.c ---- */
 
 DR_MUST enum dr_code legal_check_reason(const char *reason, struct dr_err *err);

@@ -271,10 +271,10 @@ static enum dr_code guard_own_table(const struct dr_plan *p, struct dr_err *err)
     for (uint32_t i = 0; i < p->part_count; i++) {
         const char *name = dr_or_empty(p->part[i]->collection);
         const char *dot = strrchr(name, '.');
-        if (strcmp(dot != nullptr ? dot + 1 : name, DR_LEGAL_MARKS) == 0) {
-            return dr_fail(
-                err, DR_REFUSED,
-                "%s has the marks of legal holds; drover legal-hold release removes them", name);
+        if (p->part[i]->steps > 0 && strcmp(dot != nullptr ? dot + 1 : name, DR_LEGAL_MARKS) == 0) {
+            return dr_fail(err, DR_REFUSED,
+                           "%s has the marks of legal holds; to remove one, release its hold",
+                           name);
         }
     }
     return DR_OK;

@@ -654,6 +654,7 @@ enum dr_code dr_legal_hold_add(struct dr_queue *q, const json_t *request, const 
     legal_try_compare(q);
     DR_TRY((a.person != nullptr ? examine_person : examine)(q, &a, err));
     DR_TRY(mark_and_keep(q, &a, err));
+    DR_TRY(a.person == nullptr ? legal_login_save(q, a.row.name, a.url, err) : DR_OK);
     DR_TRY(await_batches(q, &a, err));
     return copy_and_confirm(q, &a, out, err);
 }

@@ -96,10 +96,12 @@ enum dr_code dr_legal_hold_release(struct dr_queue *q, const struct dr_legal_rel
     DR_TRY(rc);
     DR_TRY(legal_find_record(q, r->name, out, err));
     const bool is_unmarked = r->url != nullptr && unmark_named_store(q, r, nullptr) == DR_OK;
+    DR_AUTO(str) struct dr_str login = {};
+    const bool has_login = legal_login_take(q, r->name, &login);
     json_t *warnings = json_array();
     DR_JSON_MEMBERS (url, unused, urls) {
         if (!is_unmarked || json_object_size(urls) > 1) {
-            unmark(q, r->name, url, &warnings);
+            unmark(q, r->name, has_login ? dr_str_text(&login) : url, &warnings);
         }
     }
     dr_json_put(out, "warnings", warnings);

@@ -22,7 +22,7 @@ def prepare(host):
     host.write("policies.yaml", "policies:\n  old-sessions: {store: 'sqlite:app.db', table: sessions, where: id < 0,"
                                 " schedule: '@daily'}\n")
     host.write("drop.json", '{"mongo_uri": "mongodb://router", "tenant_db_name": "acme"}')
-    host.daemon("drover serve --data daemon --raft-listen 127.0.0.1:8351 --bootstrap")
+    host.daemon("drover serve --data daemon --raft-listen 127.0.0.1:8351 --bootstrap --allow-anonymous")
 
 
 def marks_of(command):

@@ -146,6 +146,11 @@ def run_job(folder, job):
     return done.returncode == 0
 
 
+def meant(body, gone):
+    """Only 3scale's own request takes the service's totals along."""
+    return gone if gone is None or "deletejobdef" in body else gone - {"total"}
+
+
 def test_requests_of_3scale_delete_what_they_name(folder):
     if not shutil.which("redis-server") or "redis" not in folder.json("version")["stores"]:
         skip("3scale's requests", "they need redis-server and a build with Redis")
@@ -164,13 +169,17 @@ def test_requests_of_3scale_delete_what_they_name(folder):
     with listening(server, redis, cwd=folder.path):
         for n, (body, gone) in enumerate(bodies):
             whole = {**job, **body, "strategy": "keys" if n == 1 else "scan"}
-            check.same(deleted_by(redis, lambda: run_job(folder, whole)), gone, f"job {body}")
+            check.same(deleted_by(redis, lambda: run_job(folder, whole)), meant(body, gone), f"job {body}")
         none_marked = folder.json("redis", "purge-stats", "--url", store["store"], "--marked")
         same_shape("redis purge-stats", folder.json("status", "1"), none_marked)
         with folder.daemon("--no-catalog", "--config", folder.write("stats.json", {"redis_stats": store})) as port:
             for path in ("/services/7/stats", "/internal/services/7/stats"):
                 for body, gone in bodies:
-                    check.same(deleted_by(redis, lambda: request(port, path, body)), gone, f"{path} {body}")
+                    wanted = gone if "internal" in path else meant(body, gone)
+                    check.same(deleted_by(redis, lambda: request(port, path, body)), wanted, f"{path} {body}")
+                for body in None, {}, {"all": True}:
+                    wanted = set(STEMS) if body or "internal" in path else None
+                    check.same(deleted_by(redis, lambda: request(port, path, body)), wanted, f"{path} {body}")
 
 
 def test_the_path_of_3scale_needs_an_operator(folder):

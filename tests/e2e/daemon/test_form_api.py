@@ -8,7 +8,7 @@ import sys
 
 import paths  # noqa: F401
 from client_lib import Checks, run_tests
-from harness import ask, wait_for
+from harness import ask, for_any_store, wait_for
 
 check = Checks()
 SHOP = """CREATE TABLE customers (id INTEGER PRIMARY KEY, email TEXT, joined TIMESTAMP);
@@ -29,7 +29,7 @@ def create(folder, name, script):
 def serving(folder):
     lines = "".join(f"{role}:{role}:{role}=0123456789abcdef\n" for role in ("read", "operate", "admin"))
     (folder.path / folder.write("tokens", lines)).chmod(0o600)
-    with folder.daemon("--no-catalog", "--tokens", "tokens") as port:
+    with folder.daemon("--no-catalog", "--tokens", "tokens", *for_any_store(folder.path / "config")) as port:
         def call(path, body=None, role="operate"):
             status, text = ask(port, "GET" if body is None else "POST", path, body,
                                {"Authorization": f"Bearer {role}=0123456789abcdef"})

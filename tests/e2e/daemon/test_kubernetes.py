@@ -239,7 +239,7 @@ def test_a_volume(cluster):
     check.that("deletionTimestamp" not in cluster.api.get("persistentvolumeclaims", "drover")["metadata"],
                "the volume outlasts the release")
     policies = "policies: {old: {store: shop, table: sessions, where: id < 0, schedule: '@yearly'}}"
-    cluster.install("cronjob", mode="daemon", files={"policies.yaml": policies})
+    cluster.install("cronjob", mode="daemon", allowPlainHttp=True, files={"policies.yaml": policies})
     daemon = cluster.api.get("deployments", "drover")["spec"]["template"]["spec"]
     cluster.pods.append(Pod(cluster, daemon))
     wait_for("the daemon", lambda: cluster.pods[0].probe("readinessProbe"))

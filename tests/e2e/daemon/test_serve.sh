@@ -14,15 +14,15 @@ operator=operator-0123456789abcdef
 admin=admin-0123456789abcdef
 printf 'read:reader-0123456789abcdef\noperate:console:%s\nadmin:root:%s\n' $operator $admin >"$top/tokens"
 chmod 600 "$top/tokens"
-mkdir -p "$DROVER_DATA"
-echo '{"named_stores_only": false}' >"$DROVER_DATA/drover.json"
+echo '{"named_stores_only": false}' >"$top/drover.json"
 port=$(reserve_port)
 url=http://127.0.0.1:$port
 token=$operator
 
 # shellcheck disable=SC2120
 start() { # start [OPTION...]: the daemon, until it is ready
-    "$drover" serve --listen "127.0.0.1:$port" --tokens "$top/tokens" "$@" >"$top/serve.out" 2>&1 &
+    "$drover" serve --listen "127.0.0.1:$port" --tokens "$top/tokens" --config "$top/drover.json" "$@" \
+        >"$top/serve.out" 2>&1 &
     pid=$!
     pids="$pids $pid"
     until_true 20 curl -fs "$url/readyz" || {
@@ -155,7 +155,8 @@ for a in a1 a2 a3; do
         redis-cli -p "$redis" set "stats/{service:2007}/cinstance:$a/metric:m1/day:$d" 8
     done
 done >/dev/null
-printf '{"named_stores_only": false, "redis_stats": {"store": "redis://127.0.0.1:%s", "archive_days": 3}}' "$redis" >"$DROVER_DATA/drover.json"
+printf '{"named_stores_only": false, "redis_stats": {"store": "redis://127.0.0.1:%s", "archive_days": 3}}' "$redis" \
+    >"$top/drover.json"
 keys() { redis-cli -p "$redis" --scan --pattern "$1" | wc -l; }
 start
 span='"metrics":["m1"],"from":1576454400,"to":1576627199'

@@ -184,7 +184,7 @@ def an_older_job_forgets_the_name_with_its_archive(site):
     assert shop.vault.leaks()
     shop.vault.run("archive", "expire", old, "--yes")
     assert not shop.vault.leaks(), shop.vault.leaks()
-    assert "[erased]" in shop.json("status", old)["selection"]["where"]
+    assert shop.json("status", old)["selection"]["where"] == "email IN ([hidden], [hidden])"
 
 
 # ---- older archives ----

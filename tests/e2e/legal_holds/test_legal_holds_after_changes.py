@@ -170,7 +170,7 @@ def a_trigger_cannot_reach_held_rows(s):
     if far:
         s.trigger("far.on_delete", "DELETE", "far.feed", f"DELETE FROM {home}reached WHERE id = OLD.id")
         s.purge("feed", "id BETWEEN 11 AND 20", *options, "--allow-triggers", "--irreversible")
-        for how in ("--irreversible",), ("--with-children",):
+        for how in ("--irreversible",), ("--with-children", "--accept", "deleted-children:feed_parts.feed"):
             assert "legal hold h" in s.purge("feed", "id > 40", *options, "--allow-triggers", *how, code=BLOCKED)
         assert len(s.ids("far.feed")) == 40
     assert s.ids("reached") == list(range(21 if far else 11, 51))
@@ -188,8 +188,8 @@ def a_trigger_cannot_hide_what_it_deletes(s):
 
     def refused(*selection):
         s.reset()
-        s.hold("h", *selection, "--database", "evidence")
         s.sql("UPDATE evidence.papers SET account = NULL WHERE id = 1;")
+        s.hold("h", *selection, "--database", "evidence")
         assert "legal hold h" in s.purge("stubs", "id = 1", "--allow-triggers", "--irreversible", code=BLOCKED)
         assert len(s.ids("evidence.papers")) == 5
         s.sql("UPDATE evidence.papers SET account = 1 WHERE id = 1;")
@@ -275,7 +275,7 @@ def children_are_named_or_held(s):
     s.fill("c_replies", "id INT PRIMARY KEY, item INT, up INT, FOREIGN KEY (item) REFERENCES c_items(id),"
            " FOREIGN KEY (up) REFERENCES c_replies(id)", "n, CASE WHEN n < 3 THEN n + 11 END,"
            " CASE WHEN n > 2 THEN n - 2 END", 8)  # item 12 is of account 4
-    warning, = s.hold("alone", "c_accounts", "id = 4")["warnings"]
+    warning, = s.hold("alone", "c_accounts", "id = 4", "--without-children")["warnings"]
     assert all(f"c_{table}" in warning for table in ("orders", "items", "notes", "replies")), warning
     s.drover("legal-hold", "release", "alone")
     added = s.hold("h", "c_accounts", "id = 4", "--with-children")

@@ -39,7 +39,7 @@ def a_mark_without_its_hold_is_removed_only_by_name(s):
     s.drover(*s.job("t", "id < 9"), code=REFUSED)
     s.drover(*add)
     s.reset()
-    assert "drover legal-hold release lost --url" in s.drover(*s.job("t", "id < 9"), code=REFUSED)
+    assert "drover legal-hold release lost" in s.drover(*s.job("t", "id < 9"), code=REFUSED)
     s.drover("legal-hold", "release", "lost", "--url", s.url, code=REFUSED)
     s.drover("legal-hold", "release", "lost", "--url", s.url, "--yes")
     s.drover(*s.job("t", "id < 9"))
@@ -51,7 +51,7 @@ def a_hold_that_cannot_leave_a_mark_needs_a_decision(s):
     s.admin("CREATE SCHEMA closed; CREATE TABLE closed.t (id int PRIMARY KEY); INSERT INTO closed.t VALUES (1);"
             "GRANT USAGE ON SCHEMA closed TO drover; GRANT ALL ON closed.t TO drover;")
     assert "--accept unmarked-hold" in s.hold("h", "t", None, "--database", "closed", code=REFUSED)
-    assert s.json("legal-hold", "list") == []
+    assert s.json("legal-hold", "list")["legal_holds"] == []
     assert s.hold("h", "t", None, "--database", "closed", "--accept", "unmarked-hold")["items"] == 1
 
 

@@ -8,7 +8,7 @@ import sys
 import paths  # noqa: F401
 from test_mongodb_purge import DB, by_age, date, run_cases
 from mongo_bson import Oid
-from harness import BLOCKED, INPUT, REFUSED, UNHEALTHY, same
+from harness import BLOCKED, INPUT, REFUSED, UNHEALTHY, run_drover, same
 
 
 def hold(s, name, *words, exit_code=0):
@@ -51,11 +51,15 @@ def held_documents_stay_in_a_purge_and_a_drop(s):
 def another_installation_and_a_lost_field_refuse_the_job(s):
     s.fill("orders", orders(20), "at")
     hold(s, "four", "--table", "orders", "--filter", "{account: 4}")
-    assert "legal hold four" in s.refusal(REFUSED, *by_age("orders"), "--data", f"{s.drover.folder}/other")
+    s.purge(command="drop")
+    s.fill("orders", [{"_id": 99, "account": 1, "at": date(100)}])
+    colleague = s.drover.folder / "other", *s.words(*by_age("orders"))
+    assert "legal hold four" in run_drover(*colleague, code=REFUSED).stderr
     s.run(update="orders", updates=[{"q": {}, "u": {"$rename": {"account": "customer"}}, "multi": True}])
     assert "account" in s.refusal(REFUSED, *by_age("orders"))
     s.drover.run("legal-hold", "release", "four")
-    same(s.purge(*by_age("orders"), "--data", f"{s.drover.folder}/other"), 10)
+    run_drover(*colleague)
+    same(s.values("orders"), [14])
 
 
 def a_hold_in_mid_run_and_a_renamed_collection(s):

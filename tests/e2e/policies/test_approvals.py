@@ -327,7 +327,7 @@ def nights(site, *numbers, name="p"):
 
 @case("sqlite")
 def a_first_run_waits_until_somebody_confirms_it(site):
-    site.write(**BY_AGE, approve_above=None)
+    site.write(**BY_AGE | {"approve_above": None})
     site.add((1, 1, "''", 0))
     assert site.run() is None, "nothing is due"
     site.add(*[(1, 1, "''", 99)] * 5)

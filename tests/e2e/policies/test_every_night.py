@@ -212,7 +212,7 @@ def a_policy_recalls_its_size_after_empty_nights(db, data):
         "store": db.url, "table": "mails", "where": "sent = 1", "schedule": "@daily", "approve_above": 5}}}))
     for last in 100, *[120] * 33, 140, 400:
         db.sql(f"UPDATE mails SET sent = 1 WHERE id <= {last};")
-        run_drover(data, "policy", "run", "p", code=REFUSED * (last == 400))
+        run_drover(data, "policy", "run", "p", "--yes", code=REFUSED * (last == 400))
     same(len(db.rows("mails")), 460)
 
 

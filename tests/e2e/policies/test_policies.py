@@ -93,7 +93,7 @@ class PolicySite(Site):
 
     def configure(self, **keys):
         if self.kind == "postgres":
-            keys["archive"] = "s3://unused"
+            keys |= {"archive": "s3://unused", "encryption": {"key_file": "none"}}
             keys["state"] = f"{self.url}?schema={self.schema}"
         url = self.url.replace(f":{self.password_url}@", "@") if self.kind == "postgres" else self.url
         store = {"url": url, "password_env": "SHOP_PASSWORD"} if self.kind == "postgres" else url
@@ -176,7 +176,9 @@ def the_example_runs_as_written(site):
     assert site.listed("old-sessions")["next_run_at"] == "2031-01-02T02:15:00.000Z"
     assert site.policy("list", "--measure")["policies"][0]["overdue_seconds"] // 86400 == 70
     assert site.due("2031-01-02T02:14") == []
-    assert site.due("2031-01-02T02:15:30") == [("old-sessions", "done")]
+    assert site.due("2031-01-02T02:15:30", REFUSED) == [("old-sessions", "waiting")]
+    site.policy("approve", "old-sessions", "--yes")
+    assert site.due("2031-01-02T02:15:40") == [("old-sessions", "done")]
     run, = site.runs()
     assert (run["items"], run["due_at"], run["cutoff"][:15]) == (72, "2031-01-02T02:15:00.000Z", "2030-12-03T02:1"), run
     assert run["text"]["older_than"] == {"column": "expires", "age": "30d", "timezone": "UTC"}
@@ -378,7 +380,9 @@ def a_new_name_gets_around_nothing(site):
 @case("sqlite")
 def a_far_larger_run_waits(site):
     site.write(p={"where": "id > 100", "approve_above": 50})
-    nights = (2, 2000, "done"), (3, 4, "done"), (4, 40, "done"), (8, 700, "done"), (9, 4000, "waiting")
+    site.add(101, 2000)
+    site.policy("run", "p", "--yes")
+    nights = (3, 4, "done"), (4, 40, "done"), (8, 700, "done"), (9, 4000, "waiting")
     for day, count, status in nights:
         site.add(101, count)
         assert site.due(f"2031-01-0{day}T03:16", REFUSED * (status == "waiting")) == [("p", status)], day
@@ -510,7 +514,7 @@ def a_run_that_is_slower_than_its_items_arrive_falls_behind(site):
     site.fill("log", "id INTEGER PRIMARY KEY, at TEXT", "n, datetime('2031-01-01', '-' || n || ' minutes')", 3000)
     site.write(p={"table": "log", "where": None, "older_than": {"column": "at", "age": "1d", "timezone": "UTC"},
                   "tuning": {"rate": 4}})
-    with running(DROVER, "--data", site.data, "policy", "run", "p"):
+    with running(DROVER, "--data", site.data, "policy", "run", "p", "--yes"):
         until(lambda: (site.listed()["last_run"] or {}).get("items"))
         assert site.listed()["falling_behind"] is None
         site.at("2031-01-02T13:00")

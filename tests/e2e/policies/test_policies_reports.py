@@ -17,7 +17,7 @@ from harness import (BLOCKED, DROVER, EARLY, INPUT, KILLED, POOLS, REFUSED, SERV
 
 cases.clear()  # those of test_policies.py
 BY_AGE = {"where": None, "older_than": {"column": "at", "age": "30d", "timezone": "UTC"}}
-BACKLOG = {"table": "other", "where": "id < 9000", "tuning": {"rate": 4}}  # takes over half an hour
+BACKLOG = {"table": "other", "where": "id < 9000", "tuning": {"rate": 4}, "approve_above": 10000}  # over half an hour
 
 
 def command(site, *words):
@@ -107,7 +107,8 @@ def a_run_that_ends_at_its_run_time_is_not_a_success(site):
     prepare(site)
     policy = {**BACKLOG, "run_time": "1h", "approve_above": 10}
     site.write(p={**policy, "where": "id <= 1000 OR id > 9000"})
-    site.at("2031-01-02T03:16")
+    site.due("2031-01-02T03:16", REFUSED)
+    site.policy("approve", "p", "--yes")
     site.policy("run", "--due", code=KILLED, fault="policy.tied=kill")
     site.listed()
     assert site.due("2031-01-02T05:00", EARLY) == [("p", "stopped")] and backlog(site) == 9000
@@ -168,7 +169,7 @@ def a_store_without_items_to_delete_is_a_quiet_night(site):
                                                       "q": {"store": "shop", "table": "other"}}}))
         assert site.run()["succeeded"] and site.run("q")["succeeded"]
         redis.many([("HSET", "u:1", "at", 1500000000), ("HSET", "u:2", "name", "open")])
-        assert site.run()["items"] == 1
+        assert site.policy("run", "p", "--yes")["runs"][0]["items"] == 1
         assert site.run()["succeeded"]
         assert any(warning["collection"] is None
                    for warning in site.policy("plan", "p")["policies"][0]["plan"]["warnings"])

@@ -130,8 +130,7 @@ def the_check_records_a_baseline_and_the_verification_compares_with_it(s):
     else:
         server.call("POST", PATH + "/sharding/promote_to_custom", {})
     before = server.points(NAME)
-    with answering(server, "/cluster/metadata/keys/drover-log-cut", lambda _: True):
-        assert s.ask([url], "--verify", "--baseline", baseline)["result"] == s.ask([url])["result"] == "verified"
+    assert s.ask([url], "--verify", "--baseline", baseline)["result"] == s.ask([url])["result"] == "verified"
     assert server.points(NAME) == before
     with answering(server, "/cluster", lambda view: {**view, "peers": {**view["peers"], "9": {}}}), \
             answering(server, "/cluster/telemetry?timeout=20", lambda _: {}):

@@ -17,7 +17,7 @@ import tokenserver_production
 from tokenserver_lib import END_SECONDS_MAX, FAILED, NODES, begin, end, main, once, same, truth, w, wait_for
 from tcp_proxy import Rule, TcpProxy
 from tokenserver_world import DAY_S, NEIGHBOURS, SECRET
-from harness import DONE, DROVER, INPUT, INTERRUPTED, STORE, USAGE, run_command
+from harness import BLOCKED, DONE, DROVER, INPUT, INTERRUPTED, STORE, USAGE, run_command
 
 # The requirement's table: option, its default as the manual writes it.
 TABLE = {"purge-interval": "3600", "grace-period": "86400", "max-per-loop": "10", "max-offset": "0",
@@ -152,7 +152,7 @@ def case_logs_are_json_or_for_people():
     w.old(range(1, 5), node=0)
     w.nodes.tell(0, status=503, times=1)
     e = once("-v", "--breaker-rest", 1)
-    same("exit", e.code, DONE)
+    same("exit", e.code, BLOCKED)
     severities = {line["severity"] for line in e.lines()}
     truth("every severity", severities == {"DEBUG", "INFO", "WARNING"}, severities)
     truth("-v names every record", len(e.events(action="purge_user", severity="DEBUG")) == 4)
@@ -176,7 +176,7 @@ def case_metrics_have_names_and_tags():
     e = once("--force", "--metric_host", "localhost", "--metric_port", w.statsd.port)
     wait_for("the last metric", lambda: w.statsd.counted("purge.run.success") == 1)
     s = w.statsd
-    same("exit", e.code, DONE)
+    same("exit", e.code, BLOCKED)
     same("metrics", [s.counted("delete_user", "|c|#type:not_down"),
                      s.counted("delete_user", "|c|#type:nodeless"),
                      s.counted("delete_data", "|c|#type:force"),
@@ -335,7 +335,7 @@ def case_a_node_that_stays_broken_is_left_out():
     w.old(range(1, 301))
     w.nodes.tell(3, status=503)
     e = once("--breaker-rest", 3)
-    same("exit", e.code, DONE)
+    same("exit", e.code, BLOCKED)
     same("270 are purged", (e.result()["purged"], w.left(), w.data_left()), (270, 30, 30))
     truth("some are deferred, the rest waits", 1 <= e.result()["deferred"] <= 10, e.out)
     truth("it is said which node", e.events("rows_left", node=w.nodes.url(3)), e.log)

@@ -11,7 +11,7 @@ from tokenserver_lib import KIND, begin, end, once, same, truth, w, wait_for
 import storage_node
 from frozen import freeze
 from tokenserver_world import DAY_S, SECRET
-from harness import DONE, INPUT, INTERRUPTED, USAGE
+from harness import BLOCKED, DONE, INPUT, INTERRUPTED, USAGE
 
 SPANNER = {"SYNC_TOKENSERVER__SPANNER_NODE_ID": "1"}
 RETIRED = 2**63 - 1
@@ -60,7 +60,7 @@ def case_documented_grants_are_enough():
     w.old([1, 2, 3], node=0)
     w.nodes.tell(0, status=503, times=1)
     e = once(url=url)
-    same("with it", (e.code, e.result()["deferred"], w.freed()), (DONE, 1, 2))
+    same("with it", (e.code, e.result()["deferred"], w.freed()), (BLOCKED, 1, 2))
 
 
 def case_spanner_keeps_the_data_of_active_records():
@@ -76,10 +76,10 @@ def case_spanner_keeps_the_data_of_active_records():
     for wrong in ("99", "spanner"):
         same("a wrong node id", (once(env=dict.fromkeys(SPANNER, wrong)).code, w.requests()), (INPUT, 0))
     e = once("--dryrun", env=SPANNER)
-    same("the dry run", sorted(x["uid"] for x in e.events(action="purge_user")), [2, 3, 5, 6])
-    same("records go, slots stay", (once(env=SPANNER).code, w.left("uid < 100"), w.freed()), (DONE, 0, 0))
+    same("the dry run", sorted(x["uid"] for x in e.events(action="purge_user")), [2, 3, 5])
+    same("records go, slots stay", (once(env=SPANNER).code, w.left("uid < 6"), w.freed()), (DONE, 0, 0))
     same("active data stays", w.nodes.report(0)["accounts"], [f"user1 {KEY_ID}", f"user4 {KEY_ID}"])
-    same("other nodes keep data by uid", w.nodes.report(1)["deleted"], [6])
+    same("another node may share data too", (w.nodes.report(1)["deleted"], w.left("uid = 6")), ([], 1))
 
 
 def case_deleted_account_loses_its_data_on_the_override_node():
@@ -141,7 +141,7 @@ def case_failing_users_do_not_stop_their_node():
         w.nodes.tell(0, only=list(failing), **how)
         e = once("--breaker-rest", 3600)
         result = e.result()
-        same(how, (e.code, result["purged"], result["nodes_left_out"]), (DONE, 300 - len(failing), 0))
+        same(how, (e.code, result["purged"], result["nodes_left_out"]), (BLOCKED, 300 - len(failing), 0))
         same("each is asked once", w.requests(), 300)
 
 

@@ -227,16 +227,17 @@ struct hold_watch {
     struct dr_err why;
 };
 
+constexpr int64_t MARKS_EVERY_MS = 60000;
+constexpr int64_t MARKS_RETRY_MS = 1000;
+
 /* The purge itself reports a database that is down, and waits for it. */
 static enum dr_code look_at_marks(struct hold_watch *w, struct dr_err *err)
 {
-    constexpr int64_t LOOK_EVERY_MS = 60000;
-    constexpr int64_t RETRY_MS = 1000;
     if (dr_mono_now() < w->next_look_for_marks) {
         return DR_OK;
     }
     const enum dr_code rc = dr_legal_hold_guard_marks_on(w->cli->queue, w->url, "users", err);
-    w->next_look_for_marks = dr_mono_now() + (rc == DR_OK ? LOOK_EVERY_MS : RETRY_MS);
+    w->next_look_for_marks = dr_mono_now() + (rc == DR_OK ? MARKS_EVERY_MS : MARKS_RETRY_MS);
     return rc == DR_REFUSED ? rc : DR_OK;
 }
 
