@@ -144,7 +144,7 @@ class Host:
             return self.request("GET", "/readyz", address=address)
         return False
 
-    def daemon(self, script="drover serve", address=LISTEN):
+    def daemon(self, script, address=LISTEN):
         shell = Shell(script)
         shell.run_until(f"the daemon at {address}", lambda: self.is_ready(address))
         return shell

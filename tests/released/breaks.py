@@ -25,6 +25,7 @@ class Break:
     lines: list
     fields: list = ()
     replace: list = ()
+    edit: list = ()
 
     def concerns(self, name, line):
         return any(matches(pattern, f"{name}: {line}") for pattern in self.lines)

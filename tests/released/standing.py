@@ -94,7 +94,7 @@ def check_policies(drover):
 
 
 def check_holds(drover):
-    drover.run("policy", "run", "steady")
+    drover.run("policy", "run", "steady", "--yes")
     same("rows under a hold", ids(drover, 0), [4])
     drover.run("sql", "purge", "--url", STORE, "--table", "log", "--mode", "drop", "--irreversible", "--yes",
                code=REFUSED, mentions="active")

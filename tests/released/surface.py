@@ -176,8 +176,10 @@ class Lists:
         def lost_by(text):
             return shape.lost(recorded, self.answer_to(text, try_line, target), line.startswith("~"))
         mine = [entry for entry in self.breaks if entry.concerns(name, line)]
-        refusals = [entry for entry in mine if not entry.fields]
+        refusals = [entry for entry in mine if not entry.fields and not entry.edit]
         text = line
+        for edit in (entry.edit for entry in mine if entry.edit):
+            text = text.replace(*edit)
         for entry in refusals:
             assert fails(AssertionError, self.answer_to, text, try_line, target), f"it survives: {entry.changelog}"
             if not entry.replace:

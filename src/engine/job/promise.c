@@ -141,7 +141,10 @@ static enum dr_code guard_plain(struct dr_plan *p, struct dr_err *err)
     bool has_rows = p->holds_rows;
     DR_TRY(has_rows ? DR_OK : dr_plan_has_erase_step(p, &has_rows, err));
     const bool has_own_key = p->request->erasure != nullptr;
-    if (has_rows && !has_own_key && !dr_plan_is_irreversible(p) && !dr_keyring_settings().is_off) {
+    const bool only_restores =
+        p->request->source_op != 0 && !dr_json_get_flag(p->request->json, "overwrite");
+    if (has_rows && !has_own_key && !only_restores && !dr_plan_is_irreversible(p) &&
+        !dr_keyring_settings().is_off) {
         dr_require_decision(p->warnings, DR_LOSS_DATA_AT_RISK, "plain-archive", nullptr,
                             "whoever can read the bucket could read the archived rows; to encrypt "
                             "them: drover key create FILE");

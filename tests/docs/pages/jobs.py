@@ -88,7 +88,7 @@ def check_schema(host):
             host.write("probe.json", json.dumps({"kind": kind} | {name: keys[name] for name in keys if name != key}))
             assert key in host.run("drover plan probe.json", code=4), f"{kind}: {key} is not required"
 
-    host.daemon()
+    host.daemon("drover serve --allow-anonymous")
     tuning = host.request("GET", "/operations/2/plan")["tuning"]
     numbers = {key: value for key, value in tuning.items() if type(value) in (int, float)}
     same(schemas.defaults(kinds["purge"]["properties"]["tuning"]), numbers)

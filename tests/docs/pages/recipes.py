@@ -92,8 +92,9 @@ def serve(host):
     host.db.sql(samples.SHOP)
     os.environ.update(DROVER_TOKEN="t" * 32, PYTHONPATH=str(ROOT / "clients"))
     host.write("tokens", f"operate:airflow:{os.environ['DROVER_TOKEN']}\n")
-    host.write("daemon.yaml", "stores: {shop: 'postgres://app@db/shop'}")
-    host.daemon("drover serve --tokens tokens --config daemon.yaml")
+    host.run("mkdir -p drover-data")
+    host.write("drover-data/drover.yaml", "stores: {shop: 'postgres://app@db/shop'}")
+    host.daemon("drover serve --tokens tokens")
 
 
 def check(host):

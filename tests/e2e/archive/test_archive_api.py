@@ -93,6 +93,10 @@ class Client:
 def serving(folder):
     lines = "".join(f"{role}:{role.replace('+', '-')}:{role}=0123456789abcdef\n" for role in ROLES)
     (folder.path / folder.write("tokens", lines)).chmod(0o600)
+    config = folder.path / "data/drover.json"
+    config.parent.mkdir(exist_ok=True)
+    config.write_text(json.dumps(json.loads(config.read_text() if config.exists() else "{}")
+                                 | {"named_stores_only": False}))
     with folder.daemon("--no-catalog", "--tokens", "tokens", "--log-level", "debug") as port:
         yield Client(port)
 

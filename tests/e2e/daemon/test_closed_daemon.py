@@ -122,7 +122,7 @@ def test_the_values_leave_with_the_archive(folder):
     same((folder.run(*cleanup, env=later(20)).returncode, stored()), (0, list(VALUES)))
     killed = folder.run(*cleanup, env=later(31) | {"DROVER_FAULT": "literals.expiring@2=kill"})
     same((killed.returncode, folder.run(*cleanup, env=later(31)).returncode, stored()), (KILLED, 0, []))
-    must("name = [hidden]" in (folder.path / "data/certificates/op-1.html").read_text(), "the certificate")
+    must("email = [hidden]" in (folder.path / "data/certificates/op-1.html").read_text(), "the certificate")
     copied = folder.run("sql", "purge", "--url", "sqlite:app.db", "--table", "users", "--where", "email <> [hidden]")
     same(copied.returncode, INPUT)
 

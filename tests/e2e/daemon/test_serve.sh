@@ -170,7 +170,7 @@ truth "names from" has '"field":"from"'
 truth "no marked service is a success" http 200 POST /operations \
     "{\"kind\":\"redis.purge-stats\",\"store\":\"redis://127.0.0.1:$redis\",\"marked\":true}"
 truth "with nothing due" has '"nothing_due":true'
-truth "an unknown service, without a body" http 404 DELETE /services/nobody/stats
+truth "an unknown service, without a body" http 404 DELETE /internal/services/nobody/stats
 holds "is called so" '.error | .code == "NOT_FOUND" and (.message | contains("nobody"))' "$out"
 truth "nothing was stored" http 404 GET /operations/5
 truth "one application" http 202 DELETE /services/1006/stats "{\"applications\":[\"a1\"],$span}" "Idempotency-Key: s-1"

@@ -180,11 +180,10 @@ def tenants_have_their_own_ages(site):
                               if limit is None or d["at"].parts[0] > seconds(limit) * 1000] + [600])
 
 
-def minutes_that_may_mean_months_need_a_decision(site):
+def minutes_that_may_mean_months_are_refused(site):
     site.fill("log", [{"_id": i, "at": date(i)} for i in range(-5, 5)], "at")
     words = "--collection", "log", "--column", "at", "--dry-run", "--older-than"
-    assert "6mo" in site.refusal(REFUSED, *words, "6m")
-    site.drover.run(*site.words(*words, "6m", "--accept", "age-in-minutes"))
+    assert "6mo" in site.refusal(INPUT, *words, "6m")
     site.drover.run(*site.words(*words, "6min"))
 
 
@@ -278,14 +277,13 @@ def a_tenant_is_compared_exactly(site):
     for strength in 2, 3:
         site.run(create=f"c{strength}", collation={"locale": "en", "strength": strength})
         site.fill(f"c{strength}", [{"t": t} for t in ("aB3x", "Ab3X", "other")], "t")
-    plan = site.refusal(REFUSED, "--collection", "c2", "--older-than", "1d", "--column", "_id", "--tenant-column", "t",
-                        "--tenant-age", "aB3x=2d")
+    plan = site.refusal(REFUSED, "--collection", "c2", "--older-than", "1d", "--column", "_id", "--age-per", "t",
+                        "--age-for", "aB3x=2d")
     assert "collation of app.c2" in plan, plan
     same(site.purge("--tenant", "t=aB3x"), 2)
     same(site.drover.json("tenant", "drop", "--url", site.servers.url, "--database", DB, "--tenant", "t=other",
                           "--yes")["items"]["done"], 2)
     same([site.values(name, "t") for name in ("c2", "c3")], [["Ab3X"], ["Ab3X"]])
-    assert "6mo" in site.refusal(INPUT, "--collection", "c2", "--older-than", "6m", "--column", "_id")
 
 
 def fill_files(site):
@@ -658,7 +656,7 @@ CASES = [a_policy_without_documents_to_delete_has_a_quiet_night,
          an_erased_persons_contents_stay_out_of_older_archives,
          measurements_go_and_come_back, a_drop_names_what_it_leaves,
          the_plan_counts_what_expr_selects_without_the_field, seven_nights_equal_delete_many,
-         minutes_that_may_mean_months_need_a_decision,
+         minutes_that_may_mean_months_are_refused,
          a_policy_s_edit_waits_only_if_it_adds_documents]
 
 

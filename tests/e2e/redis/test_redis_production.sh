@@ -188,6 +188,7 @@ twemproxy() {
     before=$(contents)
     by_proxy() {
         expect 0 "twemproxy $*" -- purge "redis://127.0.0.1:$proxy" --service 1006 --application app0 --metric m0 \
+            --service-totals \
             --from 2019-12-10 --to 2019-12-10 --overlapping "$@"
         same "empties both servers" "$(tool count "$a" "$b" '*')" 0
     }

@@ -106,7 +106,8 @@ def a_time_in_a_field_or_a_value_gives_the_age(site):
     server("FLUSHALL")
     server("HSET", "s:hash", "finished", old[0])
     purge(site, server.url, *words, "--column", "finsihed", code=REFUSED)
-    assert [each["code"] for each in dry_run(site, server.url, *words, "--column", "typo")["warnings"]] == ["not_found"]
+    assert [each["code"] for each in dry_run(site, server.url, *words, "--column",
+                                             "typo")["warnings"]] == ["missing_field"]
     purge(site, server.url, *words, "--idle", "1d", code=INPUT)
 
 

@@ -69,7 +69,7 @@ generated_keys() {
     expect 0 "rollback" -- "$drover" rollback 1 --yes --quiet
     same "every value and every expiry is back" "$($tool digest "$a")" "$whole"
     redis-cli -p "$a" set 'stats/{service:1006}/metric:m0/eternity' 41 >/dev/null
-    expect 0 "again" -- purge $url --service 1006 --application app0 --metric m0 $period --yes --quiet
+    expect 0 "again" -- purge $url --service 1006 --application app0 --metric m0 --service-totals $period --yes --quiet
     redis-cli -p "$a" set 'stats/{service:1006}/metric:m0/eternity' 42 >/dev/null
     expect 9 "rollback with a key written meanwhile" -- "$drover" rollback 2 --yes --quiet
     same "which is not overwritten" "$(redis-cli -p "$a" get 'stats/{service:1006}/metric:m0/eternity')" 42

@@ -4,7 +4,6 @@
 
 #include "base/json_build.h"
 #include "base/words.h"
-#include "data/decision.h"
 #include "data/warning.h"
 #include "engine/request/age.h"
 #include "engine/request/parse.h"
@@ -39,14 +38,6 @@ static enum dr_code read_age(struct dr_jr *jr, struct dr_request *r, struct dr_e
     const struct dr_age *age = r->age;
     if (age == nullptr) {
         return DR_OK;
-    }
-    const char *written = dr_json_get_string(r->json, "older_than");
-    const char *unit = strrchr(written, 'm');
-    if (unit != nullptr &&
-        unit[1] == '\0') { /* other stores refuse it; released jobs may have it */
-        dr_require_decision(r->warnings, DR_LOSS_AMBIGUOUS_INPUT, "age-in-minutes", nullptr,
-                            "older_than: %.20s means minutes; for months write %.20so", written,
-                            written);
     }
     if (has(r, "field") && age->span.months == 0 && age->span.ms % DR_SECOND_MS == 0 &&
         !json_is_object(json_object_get(r->json, "older_than")) && age->has_limit) {
