@@ -67,9 +67,11 @@ bool dr_age_parse_span(const char *text, struct dr_age_span *out)
 enum dr_code dr_age_check_spelling(const char *name, const char *text, bool has_months,
                                    struct dr_err *err)
 {
+    if (text == nullptr || !isdigit((unsigned char)*text)) {
+        return DR_OK;
+    }
     char *unit = nullptr;
-    const double count =
-        text == nullptr || !isdigit((unsigned char)*text) ? 0 : strtod(text, &unit);
+    const double count = strtod(text, &unit);
     if (count > 0 && dr_is_bare_number(text)) {
         return dr_fail(err, DR_INPUT, "%s %s has no unit; write %sd for days, or %ss for seconds",
                        name, text, text, text);

@@ -13,6 +13,7 @@
 #include "engine/plan/tier.h"
 #include "engine/runner.h"
 #include "engine/undo/conflicts.h"
+#include "sql/parse/facts.h"
 
 /* ---- plans ---- */
 
@@ -205,8 +206,7 @@ enum dr_code legal_list_archived(struct dr_queue *q, const char *url, struct dr_
  * that reads other rows may have lost those to the erasure, and then selects too little. */
 static bool can_try_items(const struct dr_op *op, const struct dr_legal_hold *hold)
 {
-    return dr_uid_is_private(op->uid) &&
-           (hold->where == nullptr || strcasestr(hold->where, "select") == nullptr);
+    return dr_uid_is_private(op->uid) && !dr_sql_may_have_subquery(hold->where);
 }
 
 enum dr_code dr_legal_hold_guard_archive_except(struct dr_queue *q, const struct dr_op *op,

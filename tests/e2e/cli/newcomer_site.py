@@ -84,8 +84,8 @@ class Site:
         self.sql("ALTER TABLE events ADD at TIMESTAMP DEFAULT '2001-01-01 00:00:00'")
         (self.folder / "policies.yaml").write_text(json.dumps({"policies": {"old": {
             "store": f"sqlite:{self.folder}/app.db", "table": "events", "older_than": {"column": "at", "age": "1d"},
-            "allow_scan": True, "max_items": 1000, "where": "id <= 20", "approve_above": 1000, "schedule": "@yearly",
-                                                                                    **more}}}))
+            "allow_scan": True, "max_items": 1000, "where": "id <= 20", "approve_above": 1000,
+            "schedule": "@yearly", **more}}}))
         self.env["DROVER_POLICIES"] = f"{self.folder}/policies.yaml"
 
     def interrupt(self):

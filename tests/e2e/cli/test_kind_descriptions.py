@@ -72,7 +72,8 @@ def test_the_api_and_the_help_agree(folder, kinds):
         unwrapped = " ".join(text.split())
         shown = {o["key"] for o in command["options"] if o["key"] and o["help"] in unwrapped}
         missing = [o["name"] for o in command["options"] if o["help"] not in unwrapped and o["key"] not in shown]
-        options = [f"--{o['name']}" + ("=7" if o["placeholder"] else "") for o in command["options"]]
+        values = {None: "", "AGE": "=7s", "DURATION": "=7s"}
+        options = [f"--{o['name']}" + values.get(o["placeholder"] or None, "=7") for o in command["options"]]
         truth(f"{command['name']} takes the API's names",
               drover(folder, *command["name"].split(), *options, "--help").stdout == text)
         truth(f"help {command['name']}", command["options"] and not missing, missing)

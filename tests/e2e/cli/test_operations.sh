@@ -134,7 +134,7 @@ expect_json 0 "a table job goes to the daemon" '.status == "done"' -- \
     d table create logs --columns 'id BIGINT PRIMARY KEY' --shards 1 --rf 1 --node sqlite:node.db --yes
 expect 0 "and makes the table here" 'logs_s0' -- sqlite3 node.db .tables
 expect 3 "its question shows the hold" "^grace period: .*\\b90 minutes.*$day" -- \
-    python3 "$here/confirm.py" no "$drover" table drop logs --grace-period 90m
+    python3 "$here/confirm.py" no "$drover" table drop logs --grace-period 90min
 
 start run slow --yes
 truth "one more runs" eventually done_at_least 5 1

@@ -23,7 +23,8 @@ expect 4 "a grace period needs a unit" '7d' -- "$drover" table drop logs --grace
 hold_s='[.step_list[].query | fromjson | .hold_s // empty]'
 expect_json 0 "a hold with a unit" "$hold_s == [604800]" -- "$drover" table drop logs --grace-period 1w --dry-run
 holds "needs no warning" '.warnings == []'
-expect 0 "a bare age" '^warning: --older-than 30\b.*\b30s\b' -- "$drover" cleanup --older-than 30 --dry-run
+expect 4 "a bare age" '30d' -- "$drover" cleanup --older-than 30 --dry-run
+expect 4 "minutes or months" '180d.*6min' -- "$drover" table drop logs --grace-period 6m --yes
 
 # --- lists ---
 seq 5000 | windows >"$top/ids"

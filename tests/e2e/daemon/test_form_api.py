@@ -8,7 +8,7 @@ import sys
 
 import paths  # noqa: F401
 from client_lib import Checks, run_tests
-from harness import ask, for_any_store, wait_for
+from harness import ask, wait_for
 
 check = Checks()
 SHOP = """CREATE TABLE customers (id INTEGER PRIMARY KEY, email TEXT, joined TIMESTAMP);
@@ -26,10 +26,11 @@ def create(folder, name, script):
 
 
 @contextlib.contextmanager
-def serving(folder):
+def serving(folder, **config):
+    folder.write("config.json", {"named_stores_only": False, **config})
     lines = "".join(f"{role}:{role}:{role}=0123456789abcdef\n" for role in ("read", "operate", "admin"))
     (folder.path / folder.write("tokens", lines)).chmod(0o600)
-    with folder.daemon("--no-catalog", "--tokens", "tokens", *for_any_store(folder.path / "config")) as port:
+    with folder.daemon("--no-catalog", "--tokens", "tokens", "--config", "config.json") as port:
         def call(path, body=None, role="operate"):
             status, text = ask(port, "GET" if body is None else "POST", path, body,
                                {"Authorization": f"Bearer {role}=0123456789abcdef"})
@@ -93,9 +94,7 @@ def test_a_blocked_operation_has_its_error(folder):
 def test_tables_and_columns_are_listed_for_those_who_may_plan(folder):
     shop = create(folder, "shop.db", SHOP)
     many = create(folder, "many.db", f"BEGIN; {''.join(f'CREATE TABLE t{n} (a);' for n in range(2001))} COMMIT")
-    (folder.path / "data").mkdir(mode=0o700, exist_ok=True)
-    folder.write("data/drover.json", json.dumps({"stores": {"shop": {"url": shop}}}))
-    with serving(folder) as call:
+    with serving(folder, stores={"shop": {"url": shop}}) as call:
         check.same(call("/stores/tables", {"store": shop}),
                    {"tables": ["customers", "orders"], "columns": [], "more": False}, "tables")
         for table in ("customers", "main.customers"):

@@ -7,7 +7,7 @@ import sys
 
 import paths  # noqa: F401
 from qdrant_cases import Site, case, main
-from harness import INPUT, REFUSED, UNHEALTHY, run_drover
+from harness import INPUT, REFUSED, UNHEALTHY
 
 ACME = json.dumps({"must": [{"key": "tenant", "match": {"value": "acme"}}]})
 LOW = json.dumps({"must": [{"key": "n", "range": {"lt": 10}}]})
@@ -28,7 +28,7 @@ def held_points_stay_under_any_name(s):
     assert len(s.points()) == 64
     s.drover("qdrant", "reshard", "--url", s.server.url, "--collection", s.name, "--alias", "held_alias",
              "--shard-key-field", "tenant", "--yes", code=REFUSED)
-    run_drover(f"{s.data}-other", *purge, code=REFUSED)
+    assert "legal hold low" in Site(s.server, f"{s.data}-other", s.name).drover(*purge, code=REFUSED).stderr
     s.drover("legal-hold", "release", "low")
     s.drover(*hold)
     again = s.json(*purge)

@@ -32,6 +32,7 @@ fs.writeFileSync(`${top}/job.json`, JSON.stringify({kind: 'sql.purge', store, ta
 drover('plan', `${top}/job.json`, '--save');
 const ROLES = ['admin', 'rows', 'operate+rows'];
 fs.writeFileSync(`${top}/tokens`, ROLES.map(role => `${role}:${role.replace('+', '-')}:${tokenOf(role)}\n`).join(''), {mode: 0o600});
+fs.writeFileSync(`${top}/data/drover.json`, JSON.stringify({named_stores_only: false}));
 let daemon = await startDaemon(0, '--no-catalog', '--tokens', `${top}/tokens`);
 
 const {page, problems, requested, see, press, enter, checkLayout, travel} = await openTab(await startBrowser());

@@ -66,6 +66,7 @@ class ApprovalSite(Site):
     def write(self, name="p", **keys):
         keys = {"store": self.url, "table": "t", "approve_above": 1000, "schedule": "15 3 * * *", "timezone": "UTC",
                 "allow_scan": True, **keys}
+        keys = {key: value for key, value in keys.items() if value is not None}
         (self.data / "policies.json").write_text(json.dumps({"policies": {name: keys} if name else {}}))
 
     def policy(self, *args, codes=(0,)):

@@ -220,6 +220,10 @@ def a_hold_is_counted_and_a_lifecycle_rule_on_it_is_warned_of(s):
     send("DELETE", f"/files/{s.top}5/a")
     (issue,) = s.json("health", code=UNHEALTHY)["issues"]
     assert [(one["hold"], one["most"], one["now"]) for one in issue["details"]] == [("beside", 2, 1)], issue
+    purge = "s3", "purge", "--url", "s3://files", "--prefix", s.top + "6", "--yes"
+    run_drover(f"{s.data}-other", *purge, code=REFUSED, variables=s.variables)
+    for hold in s.json("legal-hold", "list")["legal_holds"]:
+        s.drover("legal-hold", "release", hold["name"])
 
 
 @case

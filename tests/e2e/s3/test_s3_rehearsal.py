@@ -258,7 +258,7 @@ def a_failing_bucket_is_a_bad_gateway(s):
 
 @case
 def a_blocked_batch_is_counted_once_when_it_is_retried(s):
-    for words in [], ["--archive", "s3://vault/blocked"], ["--irreversible"]:
+    for words in [], ["--archive", "s3://vault/blocked", "--key-file", "none"], ["--irreversible"]:
         for n in range(3):
             s.send("PUT", f"a/{n}")
         s.hold("ON")

@@ -124,7 +124,7 @@ def purge_from_a_second_installation(history, job):
         return
     own = "--data", "second", "--config", "data/drover.yaml", "--state", "", "--archive", ""
     answer = terminal.run(*job.words(), *own)
-    judge_refusal(history, answer, "a purge from a second installation", "which this state does not know")
+    judge_refusal(history, answer, "a purge from a second installation", "legal-hold")
 
 
 def with_doubts(moves, seed):

@@ -109,8 +109,7 @@ def a_policy_reclaims_under_a_legal_hold(db):
     db.drover("legal-hold", "add", "case", "--url", db.url, "--table", "t", "--where", "id = 1", "--note", "court")
     Path(db.data, "policies.yaml").write_text(json.dumps({"policies": {"old": {
         "store": db.url, "table": "t", "where": MOST, "approve_above": 1000, "schedule": "@daily", "allow_scan": True,
-                                                                               "max_items": 1000,
-        "reclaim": True}}}))
+        "max_items": 1000, "reclaim": True}}}))
     db.drover("policy", "run", "old")
     same((outcomes(db), len(db.rows("t")), reclaimed(db)[0]["after_bytes"]), (["rebuilt"], 201, bytes_on_disk(db, "t")))
 
