@@ -20,7 +20,7 @@ constexpr size_t IDENTIFIER_BYTES_MIN = 5;
 #define KEYS_OF_SQL "where set assignments sql own held"
 #define KEYS_OF_VALUES "filter query match prefixes keys tenant elements"
 #define KEYS_OF_NAMES "column row key field $options $type" /* among those values */
-#define KEYS_OF_PLACES "store url"
+#define KEYS_OF_PLACES "store url name policy table target collection database"
 
 static thread_local struct {
     unsigned sources;
@@ -106,6 +106,17 @@ static size_t measure_remark(const char *at)
     return end != nullptr ? (size_t)(end - at) + opening : 0;
 }
 
+/* Whether the last bracket of the text is that of an IN. */
+static bool is_in_list(const char *text, size_t bytes)
+{
+    const char *end = memrchr(text, '(', bytes);
+    while (end != nullptr && end > text && end[-1] == ' ') {
+        end--;
+    }
+    return end != nullptr && end - text > 2 && strncasecmp(end - 2, "in", 2) == 0 &&
+           !is_letter(end[-3]);
+}
+
 /* MySQL and SQLite take double quotes for a string too, where no name would stand. */
 static bool is_string(const char *sql, const char *at, size_t bytes)
 {
@@ -117,7 +128,8 @@ static bool is_string(const char *sql, const char *at, size_t bytes)
     if (*at != '"' || before == sql) {
         return *at == '\'';
     }
-    const bool is_listed = strchr("(,", before[-1]) != nullptr && (next == ',' || next == ')');
+    const bool is_listed = strchr("(,", before[-1]) != nullptr && (next == ',' || next == ')') &&
+                           is_in_list(sql, (size_t)(at - sql));
     const bool is_pattern = before - sql >= 4 && strncasecmp(before - 4, "like", 4) == 0;
     return strchr("=<>", before[-1]) != nullptr || is_listed || is_pattern;
 }
@@ -256,7 +268,8 @@ static bool expects_value(const struct dr_str *out, enum place place, const char
         return place == IN_PHRASE && (*after == '\0' || *after == ',');
     }
     if (strchr("([", text[length - 1]) != nullptr) {
-        return *after != '\0' && strchr(",)]", *after) != nullptr;
+        return *after != '\0' && strchr(",)]", *after) != nullptr &&
+               (text[length - 1] == '[' || is_in_list(text, length));
     }
     static const char *const leads[] = {"=", "<", ">", "between", DR_HIDDEN ",", DR_HIDDEN " and"};
     for (size_t i = 0; i < sizeof leads / sizeof leads[0]; i++) {
