@@ -150,4 +150,4 @@ def test_a_stopped_job_does_not_go_on_without_its_values(folder):
 
 
 if __name__ == "__main__":
-    sys.exit(run_tests(globals()))
+    sys.exit(run_tests(globals(), is_counted=True))

@@ -274,7 +274,7 @@ const journeys = {
     await daemon.json(`/operations/${id}/rollback`, {});
     await visit(`operations/${id}`);
     await stateIs('Rollback blocked');
-    await see(where, '.card:has(h2:text-is("Selection"))');
+    await see('id <= [hidden] AND v <> [hidden]', '.card:has(h2:text-is("Selection"))'); // this token lacks rows
     await see('id = 7', 'tr:has(.badge:text-is("1 rejected"))');
     await see('id = 3', 'tr:has(.badge:text-is("1 conflict"))');
     const counts = () => page.locator('.card:has(h2:text-is("Rollback")) strong').allInnerTexts();
