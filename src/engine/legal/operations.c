@@ -5,6 +5,7 @@
 
 #include "archive/keys/keys.h"
 #include "base/json_build.h"
+#include "base/words.h"
 #include "engine/legal/legal_private.h"
 #include "engine/operation/steer.h"
 #include "engine/operation/stored.h"
@@ -204,8 +205,19 @@ enum dr_code legal_list_archived(struct dr_queue *q, const char *url, struct dr_
 
 /* An erasure must become final in time, and has few items, so each of them is tried. A condition
  * that reads other rows may have lost those to the erasure, and then selects too little. */
-static bool can_try_items(const struct dr_op *op, const struct dr_legal_hold *hold)
+static bool can_try_items(const struct dr_op *op, const json_t *summary,
+                          const struct dr_legal_hold *hold)
 {
+    DR_JSON_EACH (line, json_object_get(json_object_get(summary, "layout"), "tree")) {
+        const char *table = dr_json_get_string(line, "table");
+        const char *dot = strrchr(table, '.');
+        const bool is_changed = !dr_is_listed(dr_json_get_string(line, "action"), "delete keep");
+        const bool is_held = hold->table == nullptr || hold->with_children ||
+                             strcasecmp(dot != nullptr ? dot + 1 : table, hold->table) == 0;
+        if (is_changed && is_held && dr_json_get_integer(line, "rows") != 0) {
+            return false; /* of an unlinked row, the archive has only the reference */
+        }
+    }
     return dr_uid_is_private(op->uid) && !dr_sql_may_have_subquery(hold->where);
 }
 
@@ -239,7 +251,7 @@ enum dr_code dr_legal_hold_guard_archive_except(struct dr_queue *q, const struct
         }
         const bool is_awaited = json_object_getn(awaited, hold->name, name_bytes) != nullptr;
         bool is_suspect = may_contain(summary, hold);
-        if (is_suspect && can_try_items(op, hold)) {
+        if (is_suspect && can_try_items(op, summary, hold)) {
             is_free = is_free || legal_is_archive_free(q, op);
             is_suspect = !is_free;
         }

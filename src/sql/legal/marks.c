@@ -4,6 +4,7 @@
  * In PostgreSQL a mark is the comment of a domain that nothing uses. Every login can read it, and
  * unlike a new table it stops neither a subscriber nor the owner's pg_dump. Elsewhere it is a row
  * of one table in the held database. */
+#include "base/words.h"
 #include "sql/db/script.h"
 #include "sql/legal/legal_private.h"
 
@@ -37,6 +38,21 @@ enum dr_code dr_sql_legal_read_marks(struct dr_sqldb *db, json_t *texts, struct 
     return x.rc;
 }
 
+/* A login that a vault has issued for an hour could not be dropped while it owns the domain. */
+static void hand_over(struct dr_sql_script *x, const char *schema, const char *domain)
+{
+    const struct dr_sql_rows owners = dr_sql_query(
+        x,
+        "SELECT relowner::regrole::text FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n "
+        "ON n.oid = relnamespace WHERE nspname = %s AND relkind IN ('r', 'p') AND "
+        "pg_catalog.pg_has_role(relowner, 'MEMBER') LIMIT 1",
+        dr_sql_literal(x, dr_or_empty(schema)));
+    if (owners.count > 0) {
+        dr_sql_run(x, "ALTER DOMAIN %s OWNER TO %s", domain, dr_sql_cell(&owners, 0, 0));
+        (void)dr_sql_ignore_error(x, DR_DENIED);
+    }
+}
+
 static void write_domain(struct dr_sql_script *x, const struct dr_legal_mark *mark)
 {
     const char *name =
@@ -48,6 +64,9 @@ static void write_domain(struct dr_sql_script *x, const struct dr_legal_mark *ma
         dr_sql_run(x, "COMMENT ON DOMAIN %s IS %s", name, dr_sql_literal(x, mark->text));
     }
     dr_sql_end(x);
+    if (mark->text != nullptr && x->rc == DR_OK) {
+        hand_over(x, mark->database, name);
+    }
 }
 
 static void write_row(struct dr_sql_script *x, const struct dr_legal_mark *mark)

@@ -207,7 +207,7 @@ def an_erasure_ends_and_goes_on(host):
 
 def a_policy_run_ends_and_goes_on(host):
     policy = {"store": host.db.url, "table": "people", "older_than": {"column": "at", "age": "90d"},
-              "approve_above": 1000, "schedule": "@daily"}
+              "approve_above": "1M", "schedule": "@daily"}
     (host.folder / "policies.json").write_text(json.dumps({"policies": {"old": policy}}))
     words = "policy", "run", "old", "--policies", host.folder / "policies.json"
     host.meet_full_disk(words, "archive.put.begun@2=stop", "policy run old")

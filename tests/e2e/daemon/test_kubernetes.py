@@ -253,7 +253,7 @@ def test_a_volume(cluster):
 def test_variables_from_secrets(cluster):
     shared, own = [{"secretRef": {"name": "aws"}}], [{"configMapRef": {"name": "night"}, "prefix": "N_"}]
     for mode, of_job in ("cronjob", shared + own), ("daemon", own):
-        cluster.install("cronjob", mode=mode, envFrom=shared, jobs={"sessions": {"envFrom": own}})
+        cluster.install("cronjob", mode=mode, allowPlainHttp=True, envFrom=shared, jobs={"sessions": {"envFrom": own}})
         check.same(cluster.job("sessions")["containers"][0]["envFrom"], of_job, f"envFrom of a job in mode {mode}")
     daemon = cluster.api.get("deployments", "drover")["spec"]["template"]["spec"]
     check.same(daemon["containers"][0]["envFrom"], shared, "envFrom of the daemon")

@@ -31,7 +31,7 @@ def mask_email(shop, where, *options):
 def hold_order(shop, key):
     """The hold is named `case`."""
     shop.json("legal-hold", "add", "case", "--url", shop.db.url, "--table", "orders", "--where", f"id = {key}",
-              "--note", "x")
+              "--note", "x", "--without-children")
 
 
 def erase_until(shop, fault_point):

@@ -213,7 +213,7 @@ def a_task_that_waits_for_a_hold_is_still_listed(site):
     for is_early, days in (True, 0), (False, 31):
         shop = Outside(site, {"task": "Shred the file."}, early=is_early)
         op = shop.erase()
-        shop.json("legal-hold", "add", "case-19", "--url", shop.db.url, "--table", "users", "--where", "id = 2",
+        shop.json("legal-hold", "add", "case-19", "--url", shop.db.url, "--table", "users", "--where", "id < 3",
                   "--note", "x")
         assert len(shop.waiting()) == is_early
         then = later(days)
@@ -242,9 +242,11 @@ def only_a_hold_on_the_same_person_delays_an_early_task(site):
     op = shop.erase("--require-verified")
     shop.json("legal-hold", "add", "of-bob", "id=2", "--map", shop.map, "--note", "x")
     assert shop.tasks(op)[0]["identifiers"] == OF_ANN and not shop.waiting()
-    shop.finalize(op, code=REFUSED)
     shop.json("legal-hold", "add", "of-ann", "id=1", "--map", shop.map, "--note", "x")
     assert not shop.tasks(op) and "of-ann" in shop.waiting()[0]["waits_because"]
+    shop.finalize(op, code=REFUSED)
+    shop.json("legal-hold", "release", "of-ann")
+    shop.finalize(op)
 
 
 @case("sqlite")

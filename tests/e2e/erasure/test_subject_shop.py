@@ -632,7 +632,8 @@ def only_the_matching_elements_are_masked(shop):
 
 @case
 def held_items_stay_and_are_counted(shop):
-    shop.run("legal-hold", "add", "a", "--url", "shop", "--table", "orders", "--where", "id = 4001", "--note", "x")
+    shop.run("legal-hold", "add", "a", "--url", "shop", "--table", "orders", "--where", "id = 4001", "--note", "x",
+             "--without-children")
     shop.run("legal-hold", "add", "b", "--url", "cache", "--match", "session:4:1", "--note", "x")
     shop.run(*erase(4))
     held = {row["place"]: row["held"] for row in certificate(shop)["places"] if row["held"]}

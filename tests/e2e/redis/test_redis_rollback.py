@@ -121,6 +121,7 @@ def a_full_server_loses_no_key_and_the_rest_comes_later(site):
 def a_full_cache_makes_room_for_the_keys(site):
     server = site.server("maxmemory-policy allkeys-lru")
     purge_and_crowd(site, server, server.url)
+    fill(server, 30000, 9)
     server.leave_room(50000)
     assert site.rollback("--dry-run") == site.rollback() == (3000, 0, 0)
     assert int(server.info()["evicted_keys"]) > 0 and server("EXISTS", *map(key, range(2990, 3000))) > 0

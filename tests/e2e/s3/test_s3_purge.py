@@ -280,6 +280,7 @@ def archives_below_any_other_prefix_are_spared(s):
     s.variables = {"DROVER_KEY_FILE": "none", "DROVER_ARCHIVE": f"s3://files/{s.top}earlier"}
     s.purge()
     s.drover("legal-hold", "add", "case", "--url", "s3://files", "--prefix", "unrelated", "--note", "test")
+    s.drover("legal-hold", "release", "case")
     s.drover("key", "create", "--key-file", s.data + ".key")
     s.put("second")
     s.purge()

@@ -83,7 +83,7 @@ def the_run_time_ends_quiet_hours_and_a_run_at_a_daemon_but_not_a_held_table(db)
     db.drover("sql", "purge", "--url", db.url, "--table", "quiet", "--mode", "drop", "--irreversible", "--yes",
               "--run-time", "1h", code=INPUT)
     address = f"127.0.0.1:{reserve_ports(1)[0]}"
-    with running(DROVER, "--data", db.data + "2", "serve", "--listen", address, "--no-catalog"):
+    with running(DROVER, "--data", db.data + "2", "serve", "--listen", address, "--no-catalog", "--allow-anonymous"):
         until(lambda: subprocess.run(["curl", "-sf", f"http://{address}/readyz"], capture_output=True).returncode == 0)
         said = db.purge("quiet", "id <= 400", *SLOWLY, "--run-time", "1s", "--server", f"http://{address}", "--json",
                         batch=5)

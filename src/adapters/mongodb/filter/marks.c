@@ -3,12 +3,30 @@
  * database. Runs on the handle's thread. */
 #include "adapters/mongodb/filter/filter.h"
 
+/* A router that looks up an unknown collection waits for replication, and a listing does not. */
+static bool lacks_marks(struct mongodb_store *s, const char *database)
+{
+    bson_t listed;
+    bson_iter_t it;
+    struct dr_err ignored = {};
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
+    DR_AUTO(bson)
+    bson_t *command = BCON_NEW("listCollections", BCON_INT32(1), "nameOnly", BCON_BOOL(true),
+                               "filter", "{", "name", DR_LEGAL_MARKS, "}");
+    return mongodb_run(s, database, command, false, false, &reply, "list collections", &ignored) ==
+               DR_OK &&
+           mongodb_list(&reply, "cursor.firstBatch", &it) && !mongodb_next_document(&it, &listed);
+}
+
 static enum dr_code read_database(struct mongodb_store *s, const char *database, json_t *texts,
                                   struct dr_err *err)
 {
     const bson_t all = BSON_INITIALIZER;
     const bson_t *found = nullptr;
     enum dr_code rc = DR_OK;
+    if (lacks_marks(s, database)) {
+        return DR_OK;
+    }
     mongoc_cursor_t *cursor =
         mongodb_find_on_primary(s->client, database, DR_LEGAL_MARKS, &all, nullptr);
     while (rc == DR_OK && mongoc_cursor_next(cursor, &found)) {
