@@ -263,7 +263,8 @@ def test_variables_from_secrets(cluster):
 def test_wrong_values(cluster):
     for values, named in (({"replicas": 2}, "config.state"), ({"image": {"tag": "latest"}}, "image.tag"),
                           ({"mode": "cronjob"}, "jobs"), ({"replica": 2}, "replica"),
-                          ({"envFrom": [{"secret": "aws"}]}, "envFrom")):
+                          ({"envFrom": [{"secret": "aws"}]}, "envFrom"), ({"allowPlainHttp": False}, "tlsSecret")):
+        values = {"allowPlainHttp": True} | values
         check.that(named in cluster.api.helm("template", CHART, values=values, code=1).stderr, f"{values} is refused")
 
 

@@ -281,6 +281,7 @@ def archives_below_any_other_prefix_are_spared(s):
     s.purge()
     s.drover("legal-hold", "add", "case", "--url", "s3://files", "--prefix", "unrelated", "--note", "test")
     s.drover("legal-hold", "release", "case")
+    del s.variables["DROVER_KEY_FILE"]
     s.drover("key", "create", "--key-file", s.data + ".key")
     s.put("second")
     s.purge()
