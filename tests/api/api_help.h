@@ -94,8 +94,10 @@ static inline struct bench *make_bench(const char *config_json)
     assert_non_null(mkdtemp(b->folder));
     fill_store();
     (void)snprintf(path, sizeof path, "%s/drover.json", b->folder);
-    write_text(path, config_json != nullptr ? config_json : "{\"named_stores_only\": false}", 0600);
+    write_text(path, config_json != nullptr ? config_json : "{}", 0600);
     assert_int_equal(dr_config_load(&b->config, path, &err), DR_OK);
+    assert_int_equal(json_object_set((json_t *)b->config.json, "named_stores_only", json_false()),
+                     0);
     (void)snprintf(path, sizeof path, "%s/data", b->folder);
     assert_int_equal(dr_queue_open(path, false, &b->queue, &err), DR_OK);
     assert_int_equal(dr_queue_own(b->queue, &err), DR_OK);

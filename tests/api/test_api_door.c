@@ -140,7 +140,7 @@ static void without_tokens_only_loopback_is_served(void **state)
         struct dr_err err = {};
         b->serve.listen = open_to_all[i];
         assert_int_equal(dr_api_start(&b->serve, b->metrics, &b->api, &err), DR_REFUSED);
-        assert_non_null(strstr(err.msg, "--tokens"));
+        assert_non_null(strstr(err.msg, "--allow-anonymous"));
         assert_null(b->api);
     }
     b->serve.listen = "localhost:0";
