@@ -149,6 +149,7 @@ static void without_tokens_only_loopback_is_served(void **state)
     dr_api_stop(b->api);
     b->api = nullptr;
     use_tokens(b);
+    b->serve.allows_plain_http = true;
     b->serve.listen = "0.0.0.0:0";
     start_api(b);
     expect(b, "GET", "/operations", READER, nullptr, nullptr, 200, nullptr, nullptr);
