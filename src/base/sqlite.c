@@ -6,6 +6,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <fnmatch.h>
+#include <pthread.h>
 #include <stdarg.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -154,11 +155,19 @@ static enum dr_code check_opened(struct dr_sqlite *s, unsigned flags, struct dr_
     return DR_OK;
 }
 
+/* SQLite would count its memory, and take a lock for each allocation to do so. */
+static void configure(void)
+{
+    (void)sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
+}
+
 enum dr_code dr_sqlite_open(struct dr_sqlite *s, const char *path, unsigned flags, uint32_t busy_ms,
                             struct dr_err *err)
 {
     assert((flags & ~(unsigned)(DR_SQLITE_READONLY | DR_SQLITE_CREATE | DR_SQLITE_IMMUTABLE)) == 0);
     assert(flags != (DR_SQLITE_READONLY | DR_SQLITE_CREATE));
+    static pthread_once_t configured = PTHREAD_ONCE_INIT;
+    (void)pthread_once(&configured, configure);
     *s = (struct dr_sqlite){};
     s->path = dr_strdup(path);
 

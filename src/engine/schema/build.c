@@ -18,14 +18,17 @@ static const char *const option_types[] = {
 };
 
 /* All parts are one document, so that each can use the anchors of the first ones. */
-static enum dr_code read_parts(struct dr_yaml **out, struct dr_err *err)
+/* Every command loads the configuration, which needs only the parts of kinds that have a route. */
+static enum dr_code read_parts(enum dr_schema schema, struct dr_yaml **out, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str text = {};
     const struct dr_kind *kind;
     const char *last = nullptr;
     dr_str_addf(&text, "%s%s", shared_yaml, files_yaml);
     for (size_t i = 0; (kind = dr_kinds_at(i)) != nullptr; i++) {
-        if (kind->schema != nullptr && (last == nullptr || strcmp(kind->schema, last) != 0)) {
+        const bool is_needed = schema != DR_SCHEMA_CONFIG || dr_kind_route(kind) != nullptr;
+        if (is_needed && kind->schema != nullptr &&
+            (last == nullptr || strcmp(kind->schema, last) != 0)) {
             dr_str_add(&text, kind->schema);
             last = kind->schema;
         }
@@ -208,7 +211,7 @@ enum dr_code dr_schema_create(enum dr_schema schema, json_t **out, struct dr_err
     };
     struct dr_yaml *parts = nullptr;
     *out = nullptr;
-    DR_TRY(read_parts(&parts, err));
+    DR_TRY(read_parts(schema, &parts, err));
     *out = build[schema](dr_yaml_root(parts));
     if (schema == DR_SCHEMA_MAP || schema == DR_SCHEMA_JOB) { /* a job may hold a map */
         dr_json_put(out, "definitions",

@@ -58,43 +58,6 @@ static enum dr_code convert_sentences(struct dr_queue *q, struct dr_err *err)
     return dr_fault_pass("queue.migrate.converted", err);
 }
 
-/* Adds a line of a migration. A new column goes into its CREATE TABLE, if that ends with a column.
- */
-static void add_folded(const char *line, size_t bytes, struct dr_str *sql)
-{
-    char table[32];
-    int column_at = 0;
-    if (!dr_starts_with(line, "ALTER") ||
-        sscanf(line, "ALTER TABLE %31s ADD COLUMN %n", table, &column_at) != 1 || column_at == 0 ||
-        !dr_is_listed(table, "operations texts steps audit rollbacks")) {
-        dr_str_addn(sql, line, bytes);
-        return;
-    }
-    DR_AUTO(free) char *create = dr_asprintf("CREATE TABLE %s(", table);
-    DR_AUTO(free) char *before = dr_str_take(sql);
-    const char *start = strstr(before, create);
-    const char *end = start == nullptr ? nullptr : strstr(start, "\n);");
-    assert(end != nullptr);
-    dr_str_addf(sql, "%.*s\n, %.*s%s", (int)(end - before), before,
-                (int)strcspn(line + column_at, ";"), line + column_at, end);
-}
-
-/* SQLite parses the whole schema again after each ALTER TABLE, which made a first job 15 ms slower.
- */
-static enum dr_code create_schema(struct dr_queue *q, struct dr_err *err)
-{
-    DR_AUTO(str) struct dr_str sql = {};
-    for (int64_t version = 0; version < DROVER_FORMAT; version++) {
-        for (const char *line = dr_q_migration(version); *line != '\0';) {
-            const size_t bytes = strcspn(line, "\n");
-            add_folded(line, bytes, &sql);
-            dr_str_addc(&sql, '\n');
-            line += bytes + (line[bytes] == '\n');
-        }
-    }
-    return dr_q_script(&q->w, sql.data, err);
-}
-
 /* Whoever takes the folder's lock later cannot write after this transaction. A closed folder is
  * upgraded too, so that an interrupted move to shared state can go on. */
 static enum dr_code upgrade_schema(struct dr_queue *q, int64_t from, struct dr_err *err)
@@ -124,7 +87,7 @@ static enum dr_code upgrade_schema(struct dr_queue *q, int64_t from, struct dr_e
 static enum dr_code run_migrations(struct dr_queue *q, int64_t from, struct dr_err *err)
 {
     if (from == 0) {
-        DR_TRY(create_schema(q, err));
+        DR_TRY(dr_q_create_file_schema(q, err));
     } else if (from < DROVER_FORMAT) {
         DR_TRY(upgrade_schema(q, from, err));
     }
