@@ -65,9 +65,10 @@ if(DROVER_WERROR)
     add_compile_options(-Werror)
 endif()
 if(DROVER_SANITIZE STREQUAL "address")
-    add_compile_options(-fsanitize=address,undefined -fno-sanitize-recover=undefined
-                        -fno-omit-frame-pointer)
-    add_link_options(-fsanitize=address,undefined)
+    # Undefined behaviour traps, and ASan reports the stack. UBSan's messages would be 18 MB of data, which every
+    # process has to register and to search for leaks.
+    add_compile_options(-fsanitize=address,undefined -fsanitize-trap=undefined -fno-omit-frame-pointer)
+    add_link_options(-fsanitize=address)
     if(CMAKE_C_COMPILER_ID STREQUAL "GNU")
         # GCC misaligns libbson's types in the stack frames that ASan keeps after a return.
         file(GLOB_RECURSE WITH_BSON src/adapters/mongodb/*.c tests/*.c)

@@ -16,12 +16,12 @@ CORES = len(os.sched_getaffinity(0))
 QUICK_PROGRAMS = "build/programs"  # first on the tests' PATH
 FEWER_PAGE_FAULTS = "GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=16777216"
 
-# Name: folder, compiler's options, CMake's options. At -Og the sanitizers see the same and compile faster.
+# Name: folder, compiler's options, CMake's options. Without -O2 the sanitizers see the same and compile faster.
 VARIANTS = {
     "unoptimised": ("build/core", "-O0", []),
     "plain": ("build/test", "-O2", []),
     "asan": ("build/asan", "-Og", ["-DDROVER_SANITIZE=address"]),
-    "tsan": ("build/tsan", "-Og", ["-DDROVER_SANITIZE=thread"]),
+    "tsan": ("build/tsan", "-O0", ["-DDROVER_SANITIZE=thread"]),
     "coverage": ("build/coverage", "-O0 --coverage", []),
 }
 

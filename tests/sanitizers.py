@@ -10,13 +10,12 @@ TESTS = Path(__file__).resolve().parent
 FOLDER = TESTS.parent / "build" / "reports"
 
 OPTIONS = {
-    # handle_abort: a failed assertion is reported too. intercept_tls_get_addr: ASan guesses the size of a module's
-    # thread-local storage, and the leak check crashes on a wrong guess. The last two are for libfaketime, which is
-    # loaded before ASan and allocates memory when the allocator asks for the time.
-    "ASAN_OPTIONS": "detect_leaks=1:detect_stack_use_after_return=1:handle_abort=1:intercept_tls_get_addr=0:"
-                    "verify_asan_link_order=0:allocator_release_to_os_interval_ms=-1",
-    # Beside ASan, gcc's UBSan writes only to standard error. Its abort makes ASan write the stack to the file.
-    "UBSAN_OPTIONS": "abort_on_error=1",
+    # handle_abort, handle_sigill, handle_sigtrap: a failed assertion is reported too, and so is UBSan's trap.
+    # intercept_tls_get_addr: ASan guesses the size of a module's thread-local storage, and the leak check crashes on a
+    # wrong guess. The last two are for libfaketime, which is loaded before ASan and allocates memory when the allocator
+    # asks for the time.
+    "ASAN_OPTIONS": "detect_leaks=1:detect_stack_use_after_return=1:handle_abort=1:handle_sigill=1:handle_sigtrap=1:"
+                    "intercept_tls_get_addr=0:verify_asan_link_order=0:allocator_release_to_os_interval_ms=-1",
     "TSAN_OPTIONS": f"halt_on_error=1:handle_abort=1:suppressions={TESTS}/tsan.supp",
 }
 

@@ -2,11 +2,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """clang-tidy on source files, largest first: tidy.py PROGRAM BUILD STATES FILE...
 
+Each process checks several files, because its start takes as long as a small file.
+
 A clean result is remembered in ~/.cache/drover/tidy under a hash of the file, the compiler's options, the checks and
 clang-tidy's version, with a hash of every header that was read. Findings are never remembered.
 """
 import functools
 import hashlib
+import itertools
 import json
 import os
 import shlex
@@ -18,6 +21,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "drover/tidy"
+FILES_PER_PROCESS_MAX = 16
 
 
 @functools.cache
@@ -39,16 +43,13 @@ class Tidy:
         extra = ["-Xclang", "-analyzer-config", "-Xclang", f"max-nodes={states}"]
         # The analyser knows only the older form of va_start, and would take every va_list for uninitialised.
         extra += ["-D__builtin_c23_va_start(list,...)=__builtin_va_start(list,0)"]
-        self.command = [program, "--quiet", "-p", build, *(f"--extra-arg={word}" for word in extra)]
+        self.command = [program, "--quiet", *(f"--extra-arg={word}" for word in extra)]
         self.version = subprocess.check_output([program, "--version"], text=True)
         entries = json.loads(Path(build, "compile_commands.json").read_text())
         self.compilers = {Path(entry["file"]).resolve(): shlex.split(entry["command"]) for entry in entries}
 
-    def find_stamp(self, source: Path) -> Path | None:
-        """None when the build does not have the file."""
-        compiler = self.compilers.get(source)
-        if compiler is None:
-            return None
+    def find_stamp(self, source: Path) -> Path:
+        compiler = self.compilers[source]
         settings = [str(folder / ".clang-tidy") for folder in source.parents if (folder / ".clang-tidy").exists()]
         facts = "\n".join([self.version, *self.command, *compiler, *map(hash_file, [str(source), *settings])])
         return CACHE / hashlib.sha256(facts.replace(os.getcwd(), ".").encode()).hexdigest()
@@ -60,27 +61,33 @@ class Tidy:
             hashes = {path.replace(os.getcwd(), ".", 1): hash_file(path) for path in inputs}
             stamp.write_text(json.dumps(hashes))
 
-    def is_clean(self, source: str) -> bool:
-        stamp = self.find_stamp(Path(source).resolve())
-        if stamp and is_current(stamp):
-            return True
-        with tempfile.NamedTemporaryFile("r") as rule:
-            done = subprocess.run([*self.command, f"--extra-arg=-Wp,-MD,{rule.name}", source], capture_output=True,
-                                  text=True, check=False)
+    def are_clean(self, sources: tuple[Path, ...]) -> bool:
+        with tempfile.TemporaryDirectory() as folder:
+            rules = {source: Path(folder, f"{n}.d") for n, source in enumerate(sources)}
+            entries = [{"directory": str(self.build), "file": str(source),
+                        "arguments": [*self.compilers[source], f"-Wp,-MD,{rule}"]} for source, rule in rules.items()]
+            Path(folder, "compile_commands.json").write_text(json.dumps(entries))
+            done = subprocess.run([*self.command, "-p", folder, *sources], capture_output=True, text=True, check=False)
             if done.returncode != 0:
                 print(done.stdout or done.stderr, flush=True)
-            elif stamp:
-                self.remember(stamp, Path(rule.name).read_text())
-        return done.returncode == 0
+                return False
+            for source, rule in rules.items():
+                self.remember(self.find_stamp(source), rule.read_text())
+        return True
 
 
 def main() -> int:
-    program, build, states, *sources = sys.argv[1:]
+    program, build, states, *names = sys.argv[1:]
     CACHE.mkdir(parents=True, exist_ok=True)
-    tidy = Tidy(program, build, states)
-    with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
-        results = list(pool.map(tidy.is_clean, sorted(sources, key=os.path.getsize, reverse=True)))
-    return 0 if results and all(results) else 1
+    tidy, cores = Tidy(program, build, states), len(os.sched_getaffinity(0))
+    sources = sorted((Path(name).resolve() for name in names), key=os.path.getsize, reverse=True)
+    if unknown := [str(source) for source in sources if source not in tidy.compilers]:
+        sys.exit(f"the build does not have {', '.join(unknown)}")
+    stale = [source for source in sources if not is_current(tidy.find_stamp(source))]
+    size = min(FILES_PER_PROCESS_MAX, len(stale) // (4 * cores) + 1)
+    with ThreadPoolExecutor(cores) as pool:
+        results = list(pool.map(tidy.are_clean, itertools.batched(stale, size)))
+    return 0 if sources and all(results) else 1
 
 
 if __name__ == "__main__":

@@ -353,7 +353,7 @@ make_data() { # dir kind
             return
         fi
     } 9>"$template.lock"
-    cp -a "$template" "$1/data"
+    cp -a --sparse=always "$template" "$1/data" # more than half of it is zeros
 }
 
 start() { # kind dir [--owner pid] options

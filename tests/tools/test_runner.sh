@@ -72,7 +72,7 @@ int main(int count, char **words)
     return 1;
 }
 C
-cc -fsanitize=address,undefined -fno-sanitize-recover=undefined "$top/faulty.c" -o "$top/asan"
+cc -fsanitize=address,undefined -fsanitize-trap=undefined "$top/faulty.c" -o "$top/asan"
 cc -fsanitize=thread "$top/faulty.c" -o "$top/tsan"
 hidden() { tasks "Task('a', ['sh', '-c', '$top/$1 $2 >/dev/null 2>&1 & wait; echo 1 passed, 0 failed'])"; }
 while read -r sanitizer fault report; do
@@ -81,7 +81,7 @@ while read -r sanitizer fault report; do
 done <<LIST
 asan freed-memory heap-use-after-free
 asan leak LeakSanitizer
-asan overflow __ubsan_handle_add_overflow
+asan overflow ILL|TRAP
 asan assertion ABRT
 tsan race data.race
 LIST
