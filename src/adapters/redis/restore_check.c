@@ -60,6 +60,10 @@ static enum dr_code settle_absent(struct redis_restoring *run, struct redis_entr
         run->tally->expired++;
         return DR_OK;
     }
+    if (e->node->room.is_cache) { /* it may evict any key, also one that it has just accepted */
+        settle_equal(run, e);
+        return DR_OK;
+    }
     if (redis_dump_has_expiring_fields(&e->value)) { /* a hash goes with its last field */
         redis_settle(e, &run->tally->same);
         run->tally->expired++;
