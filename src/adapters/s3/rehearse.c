@@ -159,6 +159,11 @@ enum dr_code objects_check_undo(void *impl, const struct dr_range *range,
     char *name = dr_asprintf("%.*s" DR_OBJECTS_SCRATCH,
                              slash == nullptr ? 0 : (int)(slash - first) + 1, first);
     const struct rehearsal r = {s, name, check->warnings};
+    if (dr_json_get_flag(s->example, DR_S3_HIDES_GRANTS)) {
+        note_limit(&r, "acls-lost",
+                   "hides the objects' ACLs from the login, so they come back private; grant "
+                   "s3:GetObjectAcl, or s3:GetBucketOwnershipControls if ACLs are turned off");
+    }
     enum dr_code rc = check_removable(&r, &why);
     const bool is_tried = rc == DR_OK;
     if (is_tried) {

@@ -283,7 +283,8 @@ struct census {
 static enum dr_code try_reading(struct objects_store *s, const struct listing *l,
                                 struct dr_err *err)
 {
-    struct dr_s3_piece piece = {.name = l->example, .bytes = 1, .asks_tags = true};
+    struct dr_s3_piece piece = {
+        .name = l->example, .bytes = 1, .asks_tags = true, .asks_upload = true};
     const enum dr_code rc = dr_s3_read(s->s3, &piece, err);
     dr_free(piece.data);
     json_decref(s->example);

@@ -173,6 +173,7 @@ enum dr_code s3_facts_read(struct dr_s3 *s3, struct dr_s3_piece *piece, char *li
                               "headers", headers, "tags", tags);
     if (piece->offset == 0 && piece->asks_upload) {
         DR_TRY(add_upload(s3, piece, etag, &facts, err));
+        DR_TRY(s3_grants_add(s3, piece, &facts, err));
     }
     piece->facts = json_incref(facts);
     return facts == nullptr ? dr_fail_text(err) : DR_OK;
@@ -190,6 +191,18 @@ static const char *tag_line(const json_t *tags, struct dr_arena *arena)
     return dr_arena_strdup(arena, dr_str_text(&text));
 }
 
+static void add_lines(const json_t *headers, bool (*is_allowed)(const char *name),
+                      struct s3_lines *out, size_t *count)
+{
+    DR_JSON_MEMBERS (name, value, headers) {
+        if (is_allowed(name) && json_is_string(value) &&
+            strpbrk(json_string_value(value), "\r\n") == nullptr) {
+            out->line[(*count)++] =
+                dr_arena_printf(out->arena, "%s: %s", name, json_string_value(value));
+        }
+    }
+}
+
 /* The facts come from an archive, which is input: they must not add other headers. */
 enum dr_code s3_lines_from_facts(const struct dr_s3 *s3, const json_t *facts, unsigned extras,
                                  struct s3_lines *out, struct dr_err *err)
@@ -197,12 +210,11 @@ enum dr_code s3_lines_from_facts(const struct dr_s3 *s3, const json_t *facts, un
     const json_t *tags = json_object_get(facts, "tags"), *json = nullptr;
     const char *name = nullptr;
     size_t count = 0;
-    DR_JSON_MEMBERS (header, value, json_object_get(facts, "checksum")) {
-        if ((extras & S3_WITH_CHECKSUM) != 0 && is_checksum(header) && json_is_string(value) &&
-            strpbrk(json_string_value(value), "\r\n") == nullptr) {
-            out->line[count++] =
-                dr_arena_printf(out->arena, "%s: %s", header, json_string_value(value));
-        }
+    if ((extras & S3_WITH_CHECKSUM) != 0) {
+        add_lines(json_object_get(facts, "checksum"), is_checksum, out, &count);
+    }
+    if ((extras & S3_WITH_GRANTS) != 0) {
+        add_lines(json_object_get(facts, "grants"), s3_is_grant_header, out, &count);
     }
     if (json_object_size(tags) > 0) {
         out->line[count++] = tag_line(tags, out->arena);

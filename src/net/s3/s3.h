@@ -111,14 +111,20 @@ DR_MUST enum dr_code dr_s3_locks_new_objects(struct dr_s3 *s3, bool *out, struct
 /* Appends the prefix of each lifecycle rule that removes objects or their versions. */
 DR_MUST enum dr_code dr_s3_expiring_prefixes(struct dr_s3 *s3, json_t *list, struct dr_err *err);
 
+#define DR_S3_HIDES_GRANTS                                                                         \
+    "hides_grants" /* a flag of the facts: the login may not read the ACL                          \
+                    */
+
 /* A piece of an object, and what else a copy of the object needs. */
 struct dr_s3_piece {
     const char *name, *version; /* version NULL: the current one */
     uint64_t offset;
-    size_t bytes;     /* at least 1; out: fewer at the object's end */
-    bool asks_tags;   /* also if the answer does not say that there are some */
-    bool asks_upload; /* adds "checksum": {HEADER: VALUE} or "part_bytes" to the facts, if known */
-    char *data;       /* out; dr_free */
+    size_t bytes;   /* at least 1; out: fewer at the object's end */
+    bool asks_tags; /* also if the answer does not say that there are some */
+    /* Adds "checksum": {HEADER: VALUE} or "part_bytes" to the facts, if known, and "grants":
+     * {HEADER: VALUE} unless the object is private. */
+    bool asks_upload;
+    char *data; /* out; dr_free */
     /* Out; json_decref. {"etag", "modified", "bytes", "headers": {NAME: VALUE}}, and at offset 0
      * "tags": {KEY: VALUE}. A value that is not UTF-8 is percent-encoded, and inside a list. */
     json_t *facts;
@@ -131,7 +137,8 @@ DR_MUST enum dr_code dr_s3_upload_create(struct dr_s3 *s3, const char *name,
                                          struct dr_s3_upload **out, struct dr_err *err);
 /* Before the first write: gives the object the headers and tags in `facts` (see dr_s3_piece). With
  * `is_new`, the upload fails with DR_EXISTS if the object exists, unless the server ignores that.
- * The condition, the storage class and the checksum are left out if the server rejects them. */
+ * The condition, the storage class, the checksum and the grants are left out if the server rejects
+ * them. */
 DR_MUST enum dr_code dr_s3_upload_describe(struct dr_s3_upload *upload, const json_t *facts,
                                            bool is_new, struct dr_err *err);
 DR_MUST enum dr_code dr_s3_upload_write(struct dr_s3_upload *upload, const void *data, size_t bytes,

@@ -78,6 +78,8 @@ struct s3_encryption {
     const char *line[3]; /* headers, up to a NULL */
 };
 
+enum s3_acls { S3_ACLS_UNASKED, S3_ACLS_ON, S3_ACLS_OFF };
+
 struct dr_s3 {
     struct dr_arena *arena; /* owns the texts */
     const char *url, *bucket;
@@ -90,6 +92,7 @@ struct dr_s3 {
     struct s3_encryption archive_encryption, restore_encryption;
     _Atomic bool rejects_conditions; /* on a write */
     _Atomic enum s3_versioning versioning;
+    _Atomic enum s3_acls acls;
     _Atomic bool has_version_ids; /* in replies; some servers without versions send them too */
     /* About credential_process. Only the thread that renews writes these. */
     _Atomic bool is_process_running, is_process_stopped;
@@ -214,7 +217,19 @@ struct s3_lines {
     const char *content_type; /* or NULL */
 };
 /* What an object can be written without, the least important first. */
-enum s3_extra : uint32_t { S3_WITH_CLASS = 1, S3_WITH_CHECKSUM = 2, S3_WITH_CONDITION = 4 };
+enum s3_extra : uint32_t {
+    S3_WITH_CLASS = 1,
+    S3_WITH_CHECKSUM = 2,
+    S3_WITH_GRANTS = 4,
+    S3_WITH_CONDITION = 8
+};
 /* The headers that give a new object these facts, in out->arena. `extras` has S3_WITH_*. */
 DR_MUST enum dr_code s3_lines_from_facts(const struct dr_s3 *s3, const json_t *facts,
                                          unsigned extras, struct s3_lines *out, struct dr_err *err);
+
+/* grants.c */
+
+bool s3_is_grant_header(const char *name);
+/* Adds "grants" to the facts of an object that is not private to its owner. */
+DR_MUST enum dr_code s3_grants_add(struct dr_s3 *s3, const struct dr_s3_piece *piece,
+                                   json_t **facts, struct dr_err *err);

@@ -56,6 +56,7 @@ enum dr_code dr_s3_upload_describe(struct dr_s3_upload *u, const json_t *facts, 
     u->facts = json_deep_copy(facts);
     u->extras |= class != nullptr ? S3_WITH_CLASS : 0;
     u->extras |= json_object_get(facts, "checksum") != nullptr ? S3_WITH_CHECKSUM : 0;
+    u->extras |= json_object_get(facts, "grants") != nullptr ? S3_WITH_GRANTS : 0;
     u->extras |= is_new && !u->s3->rejects_conditions ? S3_WITH_CONDITION : 0;
     /* The copy gets the original's ETag if it is divided in the same way. */
     u->is_multipart = part_bytes > 0;
@@ -130,7 +131,7 @@ static enum dr_code begin(struct dr_s3_upload *u, struct dr_err *err)
         .header = u->facts == nullptr ? header : nullptr, /* a copy gets nothing of ours */
         .body = "",
         .root = "InitiateMultipartUploadResult"};
-    DR_TRY(send_step(u, request, nullptr, S3_WITH_CLASS, &reply, err));
+    DR_TRY(send_step(u, request, nullptr, S3_WITH_CLASS | S3_WITH_GRANTS, &reply, err));
     const char *id = s3_xml_text(reply.xml, "UploadId");
     if (id[0] == '\0') {
         return dr_fail(err, DR_IO, "%.300s gave no id for an upload", u->s3->url);

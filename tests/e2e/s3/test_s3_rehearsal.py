@@ -43,6 +43,8 @@ class Relay(BaseHTTPRequestHandler):
         site.methods.add(self.command)
         if error := site.refuse(self.command, headers):
             status, headers, data = error[0], {}, f"<Error><Code>{error[1]}</Code></Error>".encode()
+        elif own := site.answer(self.command, path, query, headers):
+            status, headers, data = own[0], {}, own[1].encode()
         else:
             status, headers, data = exchange(self.command, unquote(path), body, headers, dict(parse_qsl(query, True)))
             headers |= site.edit(path)
@@ -68,6 +70,7 @@ class Site:
         relay.site, self.bucket = self, f"bucket-{next(numbers)}"
         self.data, self.ignored, self.methods = f"{folder}/{self.bucket}", (), set()
         self.refuse, self.edit = lambda method, headers: None, lambda path: {}
+        self.answer = lambda method, path, query, headers: None
         self.variables = {"AWS_ENDPOINT_URL": f"http://127.0.0.1:{relay.server_port}"}
         self.send("PUT", "", x_amz_bucket_object_lock_enabled="true")
         for n in range(3):
@@ -205,7 +208,7 @@ def a_full_bucket_can_be_purged(s):
 @case
 def a_dry_run_names_the_scratch_object_and_only_reads(s):
     assert ".drover-rehearsal" in s.purge("--dry-run").stdout
-    same(s.methods, {"GET"})
+    same(s.methods, {"GET", "HEAD"})
 
 
 @case
@@ -290,6 +293,55 @@ def old_versions_come_back_although_no_object_counts_as_deleted(s):
     same((s.count(), len(s.versions())), (0, 1))
     s.drover("rollback", "last", "--yes")
     same((len(s.versions()), s.send("GET", "a/1")[1]), (3, b"new"))
+
+
+class Acls:
+    """Adds Amazon's ACLs to the relay. MinIO has none."""
+    OWNER, EVERYBODY = "<ID>own</ID>", "http://acs.amazonaws.com/groups/global/AllUsers"
+
+    def __init__(self, ownership="ObjectWriter", is_denied=False):
+        self.ownership, self.is_denied, self.reads, self.written = ownership, is_denied, 0, {}
+
+    def __call__(self, method, path, query, headers):
+        name, asked = path.split("/", 2)[-1], dict(parse_qsl(query, True))
+        if grants := {key: headers.pop(key) for key in list(headers) if key.startswith("x-amz-grant-")}:
+            self.written[name] = grants
+        if "ownershipControls" in asked:
+            return 200, (f"<OwnershipControls><Rule><ObjectOwnership>{self.ownership}</ObjectOwnership></Rule>"
+                         "</OwnershipControls>")
+        if "acl" not in asked:
+            return None
+        self.reads += 1
+        if self.is_denied:
+            return 403, "<Error><Code>AccessDenied</Code></Error>"
+        others = [(f"<URI>{self.EVERYBODY}</URI>", "READ"), ("<ID>partner</ID>", "READ")] * (name != "a/0")
+        listed = "".join(f"<Grant><Grantee>{grantee}</Grantee><Permission>{permission}</Permission></Grant>"
+                         for grantee, permission in [(self.OWNER, "FULL_CONTROL"), *others])
+        return 200, (f"<AccessControlPolicy><Owner>{self.OWNER}</Owner><AccessControlList>{listed}"
+                     "</AccessControlList></AccessControlPolicy>")
+
+
+@case
+def objects_come_back_with_their_acls(s):
+    upload = ElementTree.fromstring(s.send("POST", "a/parts", query={"uploads": ""})[1]).findtext("{*}UploadId")
+    etag = s.send("PUT", "a/parts", b"x", {"uploadId": upload, "partNumber": "1"})[0]["etag"]
+    s.send("POST", "a/parts", f"<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>{etag}</ETag></Part>"
+           "</CompleteMultipartUpload>".encode(), {"uploadId": upload})
+    s.answer = Acls()
+    s.round_trip()
+    shared = {"x-amz-grant-full-control": 'id="own"', "x-amz-grant-read": f'uri="{Acls.EVERYBODY}", id="partner"'}
+    same(s.answer.written, dict.fromkeys(("a/1", "a/2", "a/parts"), shared))
+
+
+@case
+def hidden_acls_need_a_decision_unless_the_bucket_has_none(s):
+    s.answer = Acls(is_denied=True)
+    refusals = json.loads(s.purge(code=REFUSED).stderr.splitlines()[-1])["error"]["refusals"]
+    same(([refusal["accept"] for refusal in refusals], len(s.versions())), (["acls-lost"], 3))
+    s.round_trip("--accept", "acls-lost")
+    s.answer = Acls("BucketOwnerEnforced", is_denied=True)
+    s.round_trip()
+    same(s.answer.reads, 0)
 
 
 @case
