@@ -598,7 +598,7 @@ static void restore_of_a_lost_reply_is_repeated(void **state)
     finish(w);
 }
 
-/* The same _id on two shards, under different keys: two documents, erased and put back as such. */
+/* The same _id on two shards, under different keys: two documents, and the user decides. */
 static void one_id_on_two_shards_is_two_documents(void **state)
 {
     (void)state;
@@ -611,7 +611,13 @@ static void one_id_on_two_shards_is_two_documents(void **state)
     erase_batch(w, &r);
     assert_tally(w, 500, 0, 0);
     assert_int_equal(owned("shop.ranged"), 501);
-    assert_restore(w, &r, 500, 0, 0);
+    assert_restore(w, &r, 499, 0, 1);
+    DR_AUTO(json) json_t *fit = json_pack("{s:[s]}", "accept", "repeated-ids");
+    r.restore = &(struct dr_restore){.fit = fit};
+    for (uint64_t i = 0; i < w->batch->count; i++) {
+        w->batch->item[i].reject = nullptr;
+    }
+    assert_restore(w, &r, 1, 499, 0);
     assert_restore(w, &r, 0, 500, 0);
     assert_int_equal(owned("shop.ranged"), 1001);
     finish(w);

@@ -67,11 +67,13 @@ def documented_roles(cluster, drover):
 def only_read_write(cluster, drover):
     uri = log_in_as(cluster, "hosted", [role("readWrite", TENANT)])
     whole, documents = cluster.digest(), cluster.left()
-    parts = drover.json(*drover.drop(uri))["parts"]
-    assert "config" in parts[0]["warning"], parts
+    refused_for(drover, uri, "--accept hidden-shards")
+    same(cluster.digest(), whole)
+    accepted = "--accept", "hidden-shards"
     refused_for(drover, uri, "config", drop_when_empty=True)
-    assert "dropDatabase" in drover.run(*drover.drop(uri, drop_when_empty=True, irreversible=True), "--json").stdout
-    drover.run(*drover.live(uri))
+    assert "dropDatabase" in drover.run(*drover.drop(uri, drop_when_empty=True, irreversible=True), "--json",
+                                        *accepted).stdout
+    drover.run(*drover.live(uri), *accepted)
     same((cluster.left(), drover.items_done()), (0, documents))
     drover.roll_back()
     same(cluster.digest(), whole)

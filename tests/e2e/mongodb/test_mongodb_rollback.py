@@ -188,6 +188,21 @@ def new_shard_key(shop):
     shop.roll_back(6, {5: "refused"})
 
 
+def new_document_on_another_shard(shop):
+    shop.client.admin(shardCollection=NS, key={"n": 1})
+    shop.client.admin(split=NS, middle={"n": 1000})
+    owner = shop.client.find("config", "databases", {"_id": TENANT})[0]["primary"]
+    other = next(shard["_id"] for shard in shop.client.find("config", "shards") if shard["_id"] != owner)
+    shop.client.admin(moveChunk=NS, find={"n": 1000}, to=other)
+    shop.insert(numbered(60))
+    shop.erase_in_batches(20)
+    shop.insert([{"_id": 7, "n": 5000}, {"_id": 51, "n": 5000}])
+    shop.roll_back(58, {7: "key_taken", 51: "key_taken"})
+    same(shop.ids(), list(range(60)))
+    shop.roll_back(60, {}, "--accept", "repeated-ids")
+    same(shop.ids(), sorted([*range(60), 7, 51]))
+
+
 def capped(shop):
     shop.run(create="c", capped=True, size=4096, max=10)
     shop.insert(numbered(10))
@@ -439,6 +454,7 @@ CASES = {
     "documents that lie among others are read back": on_cluster(among_others),
     "new indexes and documents hold back only what they must": on_cluster(new_indexes_and_documents),
     "a new shard key holds back only what it must": on_cluster(new_shard_key),
+    "an _id that another shard has got since is a conflict": on_cluster(new_document_on_another_shard),
     "nothing is pushed out of a capped collection": on_cluster(capped),
     "documents that a TTL index would delete stay in the archive": on_cluster(expired),
     "a collection that was renamed or replaced is not created": on_cluster(renamed_or_replaced),

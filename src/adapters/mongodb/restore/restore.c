@@ -10,6 +10,9 @@
 #include "adapters/mongodb/restore/restore.h"
 #include "adapters/mongodb/restore/restore_private.h"
 #include "adapters/mongodb/series/series.h"
+#include "data/decision.h"
+
+#define REPEATED_IDS "repeated-ids"
 
 enum { UNAUTHORIZED = 13, UNKNOWN_FIELD = 40415 };
 constexpr size_t SLICE_BYTES = 2 * 1024 * 1024; /* the command and the reply each hold copies */
@@ -74,19 +77,34 @@ static enum dr_code open_slice(struct mongodb_restorer *r, uint64_t from, uint64
     return DR_OK;
 }
 
-/* Settles the documents whose key is in use. The same _id under another shard key stays open,
- * because it may be another shard's document. */
+/* Each shard checks only its own documents for a repeated _id. */
+static bool may_repeat_ids(const struct mongodb_restorer *r)
+{
+    const struct mongodb_coll *c = &r->s->coll;
+    const bool is_placed_by_id = c->key_count == 1 && strcmp(c->key[0], "_id") == 0;
+    return c->kind == MONGODB_SHARDED && !is_placed_by_id &&
+           !dr_decision_is_recorded(r->location.fit, REPEATED_IDS, nullptr);
+}
+
+/* Settles the documents whose key or _id is in use. */
 static enum dr_code settle_present(struct mongodb_restorer *r, struct dr_err *err)
 {
-    enum dr_code rc = mongodb_restorer_look(r, err);
-    for (uint32_t k = 0; rc == DR_OK && k < r->count; k++) {
+    DR_TRY(mongodb_restorer_look(r, err));
+    for (uint32_t k = 0; k < r->count; k++) {
         r->tally.same += r->seen[k] == MONGODB_SEEN_SAME ? 1 : 0;
         r->batch->item[r->at[k]].has_stayed = r->seen[k] == MONGODB_SEEN_SAME;
-        rc = r->seen[k] == MONGODB_SEEN_CHANGED ? mongodb_restorer_reject_taken(r, k, true, err)
-                                                : DR_OK;
+        if (r->seen[k] == MONGODB_SEEN_CHANGED) {
+            DR_TRY(mongodb_restorer_reject_taken(r, k, true, err));
+        } else if (r->seen[k] == MONGODB_SEEN_MOVED && may_repeat_ids(r)) {
+            DR_TRY(mongodb_restorer_reject(
+                r, r->at[k], DR_REJECT_KEY_TAKEN,
+                "a document with another shard key has its _id; if both belong there, add "
+                "--accept " REPEATED_IDS,
+                err));
+        }
     }
     mongodb_restorer_sweep(r, true);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code reject_late_ids(struct mongodb_restorer *r, struct dr_err *err)
@@ -119,9 +137,10 @@ static enum dr_code screen(struct mongodb_restorer *r, struct dr_err *err)
 /* Looking first is needless while all documents are missing. */
 static bool needs_screening(struct mongodb_restorer *r)
 {
-    return r->is_dry || r->s->emptied_epoch != r->s->coll.epoch || mongodb_has_expiry(r) ||
-           mongodb_is_true(r->listed, "options.capped") || pick(r, has_late_id) ||
-           pick(r, has_empty_timestamp) || dr_glob_match("*.chunks", r->s->coll.name);
+    return r->is_dry || r->s->emptied_epoch != r->s->coll.epoch || may_repeat_ids(r) ||
+           mongodb_has_expiry(r) || mongodb_is_true(r->listed, "options.capped") ||
+           pick(r, has_late_id) || pick(r, has_empty_timestamp) ||
+           dr_glob_match("*.chunks", r->s->coll.name);
 }
 
 /* ---- the insert ---- */

@@ -15,7 +15,7 @@
 #include "adapters/mongodb/survey/survey.h"
 #include "adapters/mongodb/survey/survey_private.h"
 #include "base/array.h"
-#include "data/warning.h"
+#include "data/decision.h"
 
 constexpr int COLLECTIONS_MAX = 20000;
 
@@ -350,6 +350,12 @@ static enum dr_code fill_rows(struct work *w, const bson_t *listed, const bson_t
     if (read_stats(w, &to->rows_total, &to->bytes_total, &own) != DR_OK) {
         dr_warn(warnings, DR_WARN_COUNT_FAILED, "%s",
                 own.msg); /* the job can run without a total */
+    }
+    if (mongodb_may_hide_shards(w->s)) {
+        dr_require_decision(warnings, DR_LOSS_DATA_AT_RISK, "hidden-shards", nullptr,
+                            "the login may not read the config database, so drover must rely on "
+                            "_id being unique across the shards, and cannot stop the balancer or "
+                            "find orphaned documents; grant the role read on config");
     }
     if (w->query != nullptr || w->selection != nullptr) {
         DR_TRY(fit_query(w, to, err));

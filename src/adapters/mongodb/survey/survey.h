@@ -19,5 +19,7 @@ DR_MUST enum dr_code mongodb_outline(void *impl, const char *database, json_t *t
 extern const struct dr_legal_ops mongodb_legal_ops;
 
 /* --- survey_undo.c ---------------------------------------------------------------------------- */
+/* Whether the collection may be sharded, while the login cannot see how. */
+bool mongodb_may_hide_shards(struct mongodb_store *s);
 DR_MUST enum dr_code mongodb_check_undo(void *impl, const struct dr_range *range,
                                         struct dr_undo_check *check, struct dr_err *err);

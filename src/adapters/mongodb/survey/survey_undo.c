@@ -24,9 +24,11 @@ static enum dr_code count_chunk(void *arg, const bson_t *chunk, struct dr_err *e
     return DR_OK;
 }
 
-/* For a login that cannot see the shard key. True in doubt. */
-static bool may_be_sharded(struct mongodb_store *s)
+bool mongodb_may_hide_shards(struct mongodb_store *s)
 {
+    if (!s->is_config_hidden) {
+        return false;
+    }
     struct dr_err unused;
     DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     DR_AUTO(bson) bson_t *command = BCON_NEW("collStats", BCON_UTF8(s->coll.name));
@@ -38,7 +40,7 @@ static bool may_be_sharded(struct mongodb_store *s)
 static const char *find_missing_for_drop(const struct promise *p)
 {
     struct mongodb_store *s = p->s;
-    if (s->is_config_hidden && may_be_sharded(s)) {
+    if (mongodb_may_hide_shards(s)) {
         return "find on the config database, to learn the shard key";
     }
     if (mongodb_is_true(p->listed, "options.capped") &&
