@@ -12,6 +12,7 @@ import tempfile
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "tests/e2e/tables"))
+from harness import ROUTER_ACCEPTED  # noqa: E402
 from table_apps import Server, admin_url, latencies, start_gateway  # noqa: E402
 from table_lib import Drover  # noqa: E402
 
@@ -36,7 +37,7 @@ def measure(link, statement, count):
 def compare(drover, gateway, server, rows):
     nodes = [word for name in NODES for word in ("--node", admin_url(server, name))]
     drover.must("table", "create", "front", "--columns", COLUMNS, "--shards", 8, "--rf", 1, "--yes", *nodes,
-                "--router", admin_url(gateway, "shop"))
+                "--router", admin_url(gateway, "shop"), *ROUTER_ACCEPTED)
     link = gateway.connect("shop", is_admin=True)
     link.query(f"CREATE TABLE plain ({COLUMNS})")
     link.query("CREATE TABLE notes AS SELECT 7 AS person")

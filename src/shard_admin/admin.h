@@ -162,6 +162,7 @@ DR_MUST enum dr_code dr_front_slow_deadlock_s(struct dr_store *node, uint32_t *o
 /* --- front_limits.c --- */
 
 /* Appends {"effect", "name"} for what this server lacks and, to an empty list, for what every front
- * does differently. Those that must be accepted have a name; the latter only for a new table. */
-DR_MUST enum dr_code dr_front_add_limits(struct dr_store *s, bool is_new_table, json_t *list,
+ * does differently. Those that must be accepted have a name; the latter only for a table's first
+ * front. */
+DR_MUST enum dr_code dr_front_add_limits(struct dr_store *s, bool is_first_front, json_t *list,
                                          struct dr_err *err);

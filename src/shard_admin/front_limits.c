@@ -81,14 +81,14 @@ static void add_limit(struct admin_script *x, json_t *list, const char *name, co
     }
 }
 
-enum dr_code dr_front_add_limits(struct dr_store *s, bool is_new_table, json_t *list,
+enum dr_code dr_front_add_limits(struct dr_store *s, bool is_first_front, json_t *list,
                                  struct dr_err *err)
 {
     struct admin_script x = admin_begin(s, nullptr, err);
     const bool is_first = json_array_size(list) == 0;
     for (size_t i = 0; is_first && i < sizeof limits / sizeof *limits; i++) {
         if (limits[i].dialect == x.sql.dialect || limits[i].dialect == BOTH) {
-            add_limit(&x, list, is_new_table ? limits[i].name : nullptr, limits[i].effect);
+            add_limit(&x, list, is_first_front ? limits[i].name : nullptr, limits[i].effect);
         }
     }
     const char *lines = x.sql.dialect == DR_SQL_MARIADB

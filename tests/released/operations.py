@@ -9,7 +9,7 @@ import cases
 import shared
 import snapshot
 import tier_files
-from harness import BLOCKED
+from harness import BLOCKED, ROUTER_LIMITS
 from lost_folder import lose
 from program import same, same_or_more, wait_for
 
@@ -50,6 +50,8 @@ def write_job(drover, store, job, names=()):
         job["columns"] = store.columns
     if job["kind"] == "table.distribute":
         job["url"] = node_url(job["url"])
+    if "fronts" in job or job["kind"] == "table.distribute":
+        job["accept"] = [*job.get("accept", ()), *ROUTER_LIMITS]
     return drover.job(job)
 
 

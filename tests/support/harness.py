@@ -44,6 +44,11 @@ ALL = ("sqlite", *SERVERS)
 POOLS = ("pgbouncer-session", "pgbouncer-transaction")
 KINDS_AT_ONCE = 3
 
+# What a table's first router needs, on either engine.
+ROUTER_LIMITS = ("snapshots", "locks", "time-zones", "own-writes", "system-columns", "filters", "ranges", "order-limit",
+                 "join-writes", "partial-rollbacks", "views-and-copies", "settings")
+ROUTER_ACCEPTED = tuple(word for name in ROUTER_LIMITS for word in ("--accept", name))
+
 cases = {}  # of each kind
 outcomes = collections.Counter()
 outcomes_lock = threading.Lock()

@@ -133,18 +133,6 @@ static void recall_plan(const struct dr_cli *c, const json_t *summary)
     }
 }
 
-/* Scripts of earlier releases do not know these names, so --yes gets only the warnings. */
-static enum dr_code check_accepted(struct dr_cli *c, const json_t *summary, struct dr_err *err)
-{
-    if (!will_ask(c) || !dr_question_needs_acceptance(summary)) {
-        return DR_OK;
-    }
-    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_ERR_BYTES);
-    json_decref(c->refusals);
-    c->refusals = dr_refusals_list(dr_plan_stored_warnings(summary, arena));
-    return dr_fail(err, DR_REFUSED, "check that the application can live with these:");
-}
-
 static void warn_before(const json_t *question)
 {
     if (dr_json_get_text(question, "warning") != nullptr) {
@@ -229,7 +217,6 @@ enum dr_code dr_cli_approve(struct dr_cli *c, const struct dr_prepared *p, struc
     c->error_source = DR_AT_NOTHING;
     DR_AUTO(json) json_t *summary = nullptr;
     DR_TRY(dr_plan_to_json(p->plan, false, &summary, err));
-    DR_TRY(check_accepted(c, summary, err));
     if (will_ask(c) && !c->is_quiet) {
         DR_AUTO(str) struct dr_str out = {};
         DR_TRY(dr_cli_format_plan(c, p->plan, false, STEPS_SHOWN, &out, err));
@@ -260,7 +247,6 @@ enum dr_code dr_cli_approve_op(struct dr_cli *c, const struct dr_op *op, struct 
     DR_AUTO(json) json_t *question = dr_question_of_start(op, job, summary);
     warn_before(question);
     DR_TRY(read_scope(c, op, summary, &scope, err));
-    DR_TRY(check_accepted(c, scope, err));
     recall_plan(c, scope);
     return dr_cli_ask(c, question, err);
 }

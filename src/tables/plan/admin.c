@@ -3,7 +3,8 @@
 #include <string.h>
 
 #include "base/shell.h"
-#include "data/warning.h"
+#include "data/decision.h"
+#include "sql/text/harmless.h"
 #include "sql/text/sqltext.h"
 #include "tables/catalog/record.h"
 #include "tables/plan/manticore_private.h"
@@ -103,6 +104,11 @@ enum dr_code table_plan_exec(struct table_plan_planner *p, struct dr_err *err)
     DR_TRY(table_plan_check_ready(p, err));
     DR_TRY(check_none_missing(p, err));
     DR_TRY(check_runs_once(p, err));
+    if (!dr_sql_keeps_values(p->job->statement)) {
+        dr_require_decision(p->plan->warnings, DR_LOSS_INCOMPLETE_UNDO, "lost-values", p->table,
+                            "the statement may drop or overwrite values; they are not archived, so "
+                            "neither a rollback nor a failure brings them back");
+    }
     p->to = p->from;
     if (is_manticore(p)) {
         return manticore_plan_exec(p, err);

@@ -12,7 +12,7 @@
 
 #include "base/shell.h"
 #include "data/consent.h"
-#include "data/warning.h"
+#include "data/decision.h"
 #include "tables/catalog/record.h"
 
 constexpr int ABOUT_HOLDERS_MAX = 40;
@@ -275,6 +275,25 @@ static json_t *left_behind(struct table_plan_planner *p, uint32_t shard)
                                 : json_object_get(table_plan_seen(p, shard, source), "attached");
 }
 
+static void check_left_behind(struct table_plan_planner *p)
+{
+    DR_AUTO(str) struct dr_str list = {};
+    uint32_t shards = 0;
+    for (uint32_t s = 0; s < p->from.shard_count; s++) {
+        const json_t *left = left_behind(p, s);
+        shards += left != nullptr;
+        for (size_t i = 0; shards <= ABOUT_HOLDERS_MAX && i < json_array_size(left); i++) {
+            dr_str_addf(&list, "%s%s of %s", list.len > 0 ? ", " : "",
+                        json_string_value(json_array_get(left, i)), table_plan_shard_name(p, s));
+        }
+    }
+    if (shards > 0) {
+        dr_require_decision(p->plan->warnings, DR_LOSS_DATA_AT_RISK, "not-copied", p->table,
+                            "the new copies will lack these until you create them again: %s%s",
+                            dr_str_text(&list), shards > ABOUT_HOLDERS_MAX ? ", and more" : "");
+    }
+}
+
 static void describe(struct table_plan_planner *p)
 {
     struct dr_str out = {};
@@ -303,13 +322,6 @@ static void describe(struct table_plan_planner *p)
     }
     if (shown > ABOUT_HOLDERS_MAX) {
         dr_str_addf(&out, "... and %" PRIu32 " more shards\n", shown - ABOUT_HOLDERS_MAX);
-    }
-    for (uint32_t s = 0; s < p->from.shard_count; s++) {
-        const json_t *left = left_behind(p, s);
-        for (size_t i = 0; i < json_array_size(left); i++) {
-            dr_str_addf(&out, "not moved with %s: %s\n", table_plan_shard_name(p, s),
-                        json_string_value(json_array_get(left, i)));
-        }
     }
     if (p->record != nullptr && shown == 0 &&
         (p->job->what == DR_TABLE_REBALANCE || p->job->what == DR_TABLE_RESHARD)) {
@@ -439,14 +451,14 @@ static bool add_effects(struct table_plan_planner *p, const json_t *list, bool a
     return is_open;
 }
 
-/* A front's limits alone refuse no job, because the scripts of earlier releases lack them. */
 static enum dr_code check_effects(struct table_plan_planner *p, struct dr_err *err)
 {
     const json_t *extra = p->plan->extra, *plain = json_object_get(extra, "plain");
+    check_left_behind(p);
     bool is_refused = add_effects(p, json_object_get(plain, "obstacles"), true);
     is_refused |= add_effects(p, json_object_get(extra, "risks"), false);
     dr_warnings_add_json(p->plan->warnings, json_object_get(extra, "warnings"));
-    (void)add_effects(p, json_object_get(extra, "limits"), false);
+    is_refused |= add_effects(p, json_object_get(extra, "limits"), false);
     if (!is_refused) {
         return DR_OK;
     }

@@ -10,7 +10,7 @@
 struct front_survey {
     const json_t *request, *record, *nodes;
     struct dr_shard_id id;
-    uint32_t front_count;
+    uint32_t front_count, new_front_count;
     struct dr_warnings *warnings;
     json_t *limits, *risks; /* belong to the survey; a risk refuses the job */
 };
@@ -85,7 +85,7 @@ static enum dr_code look_at(struct front_survey *v, const json_t *node, bool is_
         rc = try_columns(v, s, err);
     }
     if (rc == DR_OK && is_new) {
-        rc = is_front ? dr_front_add_limits(s, v->record == nullptr, v->limits, err)
+        rc = is_front ? dr_front_add_limits(s, v->new_front_count == v->front_count, v->limits, err)
                       : warn_of_deadlocks(v, s, name, err);
     }
     dr_store_close(s);
@@ -132,10 +132,9 @@ enum dr_code fleet_fronts_survey(const json_t *request, json_t *survey, struct d
                              .id = {.table = dr_json_get_string(request, "table"),
                                     .owner = dr_json_get_string(survey, "uuid"),
                                     .operation = dr_json_get_string(survey, "operation")}};
-    bool has_new_front = false;
     DR_JSON_EACH (node, v.nodes) {
         v.front_count += dr_json_get_flag(node, "is_front");
-        has_new_front |= dr_json_get_flag(node, "is_front") && dr_json_get_flag(node, "is_new");
+        v.new_front_count += dr_json_get_flag(node, "is_front") && dr_json_get_flag(node, "is_new");
     }
     if (v.front_count == 0 || (strcmp(engine, "postgres") != 0 && strcmp(engine, "mysql") != 0)) {
         return DR_OK;
@@ -144,7 +143,7 @@ enum dr_code fleet_fronts_survey(const json_t *request, json_t *survey, struct d
     v.warnings = dr_warnings_create(arena);
     v.risks = json_array();
     DR_TRY(dr_json_set(survey, "risks", v.risks, err));
-    if (has_new_front) {
+    if (v.new_front_count > 0) {
         (void)json_object_set_new(survey, "limits", json_array()); /* NULL fails at the first one */
         v.limits = json_object_get(survey, "limits");
         dr_warn(v.warnings, DR_WARN_AFFECTS_APPLICATION,

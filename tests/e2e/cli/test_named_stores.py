@@ -14,7 +14,8 @@ import paths  # noqa: F401
 from client_lib import Folder
 from sql_site import Site
 import redis_site
-from harness import ALL, DROVER, INPUT, KILLED, REFUSED, STORE, ask, case, run_cases, run_drover, wait_for
+from harness import (ALL, DROVER, INPUT, KILLED, REFUSED, ROUTER_ACCEPTED, STORE, ask, case, run_cases, run_drover,
+                     wait_for)
 
 HERE = ("mariadb", "postgres")
 
@@ -217,7 +218,7 @@ def the_nodes_and_the_front_of_a_table_take_names(s):
     s.name(**{name: {"url": s.plain.rsplit("/", 1)[0] + "/" + database, "password_env": "WORD"}
               for name, database in (("east", "n1"), ("west", "n2"), ("shop", "drover"))})
     s.drover("table", "create", "users", "--columns", "id int PRIMARY KEY", "--shards", "2", "--rf", "1", "--node",
-             "east", "--router", "shop", "--yes")
+             "east", "--router", "shop", "--yes", *ROUTER_ACCEPTED)
     s.sql("INSERT INTO users SELECT id FROM t;")
     s.drover("table", "rebalance", "users", "--add", "west", "--remove", "east", "--grace-period", "0s", "--yes")
     s.drover("health")

@@ -13,7 +13,7 @@ from table_standby import postgres_program
 from table_steps import YES, fails
 from sql_wire import SqlError
 import column_types
-from harness import REFUSED, ROLLED_BACK, UNHEALTHY, must, run_drover
+from harness import REFUSED, ROLLED_BACK, ROUTER_ACCEPTED, UNHEALTHY, must, run_drover
 
 SERIAL = {"postgres": "id BIGSERIAL PRIMARY KEY, n INT", "mariadb": "id BIGINT AUTO_INCREMENT PRIMARY KEY, n INT"}
 ROWS = {"postgres": "generate_series(1, %d) seq", "mariadb": "seq_1_to_%d"}
@@ -36,7 +36,7 @@ class Fronts:
         return contextlib.closing(self.gateway.connect("f1", is_admin=True))
 
     def option(self, front):
-        return "--router", f"{front}={admin_url(self.gateway, front)}"
+        return "--router", f"{front}={admin_url(self.gateway, front)}", *ROUTER_ACCEPTED
 
     def create(self, table, columns, shards=2, front="f1", nodes=(1, 2), **expected):
         args = self.case.create_args(shards, 1, nodes, *self.option(front), table=table)
@@ -44,7 +44,8 @@ class Fronts:
         return self.must(*args, **expected)
 
     def change(self, table, statement, *more, **expected):
-        self.must("table", "exec", table, "--do", statement, "--undo", "SELECT 1 FROM {shard}", *more, *YES, **expected)
+        self.must("table", "exec", table, "--do", statement, "--undo", "SELECT 1 FROM {shard}", *more, *YES,
+                  "--accept", f"lost-values:{table}", **expected)
 
     def rebalance(self, table, *more, **expected):
         self.must("table", "rebalance", table, "--grace-period", "0s", *more, *YES, **expected)
@@ -107,6 +108,7 @@ def the_key_keeps_its_hash(f):
         block = "BEGIN NOT ATOMIC ALTER TABLE {shard} CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_%s; END"
         default = f.value("SELECT @@collation_database").removeprefix("utf8mb4_")
         f.must("table", "exec", "logins", "--do", block % "bin", "--undo", block % default, "--on-routers", "last",
+               "--accept", "lost-values:logins",
                *YES, wanted=ROLLED_BACK)
     f.change("logins", "ALTER TABLE {shard} ADD twice INT GENERATED ALWAYS AS (LENGTH(name) * 2) STORED")
     f.ask("INSERT INTO logins (name) VALUES ('new')")
@@ -139,7 +141,7 @@ def other_collations_are_refused(f):
 
 
 def a_migration_is_noticed(f):
-    f.create("users", SERIAL[f.kind], says="warning*--accept snapshots")
+    f.create("users", SERIAL[f.kind])
     if f.kind == "mariadb":
         f.must("health", says="spider_direct_order_limit")
         f.ask("SET GLOBAL spider_direct_order_limit = 0")
@@ -185,20 +187,16 @@ def an_old_front_is_updated(f):
     must(f.value("SELECT count(*) FROM users WHERE n <> 9 OR id < 5") == "1999", "rows are doubled")
 
 
-def a_person_accepts_what_differs(f):
-    def ask_at_terminal(*more):
-        args = [str(word) for word in f.case.create_args(2, 1, (1, 2), *f.option("f1"), *more, table="asked")]
-        args.remove("--yes")
-        keyboard, terminal = os.openpty()
-        with open(keyboard, "wb", 0) as keys, open(terminal) as stdin:
-            keys.write(b"asked\n")
-            return run_drover(f.case.drover.data, *args, code=None, stdin=stdin)
-    first = ask_at_terminal()
+def what_differs_must_be_accepted(f):
+    def attempt(*more):
+        args = f.case.create_args(2, 1, (1, 2), *f.option("f1")[:2], *more, table="asked")
+        return run_drover(f.case.drover.data, *args, code=None)
+    first = attempt()
     options = [word for found in re.findall(r"(--accept) (\S+)  -- ", first.stderr) for word in found]
     must(first.returncode == REFUSED and "snapshots" in options, first.stderr)
     must(first.stderr.rstrip().endswith(" ".join(options)), "the last line is not the whole command")
-    must(ask_at_terminal(*options[2:]).returncode == REFUSED, "one was not accepted")
-    must(ask_at_terminal(*options).returncode == 0, "all were accepted")
+    must(attempt(*options[2:]).returncode == REFUSED, "one was not accepted")
+    must(attempt(*options).returncode == 0, "all were accepted")
     f.must("table", "drop", "asked", "--grace-period", "0s", *YES)
 
 
@@ -325,7 +323,7 @@ def a_front_answers_rightly(case):
     try:
         for step in (every_type_comes_back, the_key_keeps_its_hash, other_collations_are_refused,
                      a_migration_is_noticed, an_old_front_is_updated, a_join_fetches_its_rows,
-                     a_person_accepts_what_differs, no_update_is_lost, a_deadlock_ends,
+                     what_differs_must_be_accepted, no_update_is_lost, a_deadlock_ends,
                      no_number_is_given_twice, a_backup_is_restored):
             step(fronts)
     finally:

@@ -14,7 +14,7 @@ from table_distribute_site import PATIENT
 from table_steps import YES, kill_at
 from shard_nodes import Server
 from sql_wire import SqlError
-from harness import BLOCKED, NOT_FOUND, REFUSED, ask, ask_json, must
+from harness import BLOCKED, NOT_FOUND, REFUSED, ROUTER_ACCEPTED, ask, ask_json, must
 
 ITEMS = ("CREATE TABLE items (id INT PRIMARY KEY, v INT)", "INSERT INTO items VALUES (1, 1), (2, 2), (3, 3)")
 RESHARD = ("table", "reshard", "items", "--shards", 3, "--grace-period", "0s", *PATIENT, *YES)
@@ -238,19 +238,6 @@ def a_rollback_keeps_or_lists_what_was_added(site):
     must(marks_of_insert(6) == [("3",)], "the front lacks the trigger")
 
 
-@only_postgres
-def a_job_over_http_gets_the_warnings(site):
-    site.ask(*ITEMS)
-    job = {"kind": "table.distribute", "table": "items", "url": site.url("shop"), "nodes": [site.url("n1")],
-           "shards": 1, "accept": ["upserts", "locks"]}
-    daemon = Daemon(site)
-    try:
-        warnings = str(ask_json(daemon.port, "/operations", job)["warnings"])
-    finally:
-        daemon.stop()
-    must("--accept snapshots" in warnings and "--accept locks" not in warnings, warnings)
-
-
 def one_attempt_explains_everything_to_accept(site):
     keys = [f"items_{n}_with_the_long_name_that_a_framework_gives_fk" for n in range(30)]
     columns = (f"c{n} INT, CONSTRAINT {key} FOREIGN KEY (c{n}) REFERENCES people (id)" for n, key in enumerate(keys))
@@ -260,7 +247,7 @@ def one_attempt_explains_everything_to_accept(site):
     caution = "SELECT FOR UPDATE" if site.kind == "postgres" else "experimental"
     job = {"kind": "table.distribute", "table": "items", "url": site.url("shop"), "nodes": [site.url("n1")],
            "shards": 1, "accept": ["upserts"]}
-    words = (*site.distribute("items"), "--dry-run")
+    words = (*site.distribute("items", limits=()), "--dry-run")
 
     def attempt(*more):
         out = site.drover.must(*words, "--json", *more, wanted=REFUSED, says=caution)
@@ -350,7 +337,7 @@ def replicating_server(site):
 
 def replication_is_not_broken(site):
     create = ("table", "create", "more", "--columns", "id INT PRIMARY KEY", "--shards", 1, "--rf", 1,
-              *site.nodes(), *YES)
+              *site.nodes(), *YES, *ROUTER_ACCEPTED)
     with replicating_server(site) as source:
         if site.kind == "mariadb":
             site.ask("STOP SLAVE")
@@ -360,13 +347,13 @@ def replication_is_not_broken(site):
         for job in (distribute, (*create, "--router", source)):
             site.drover.must(*job, wanted=REFUSED, says="--accept replicas")
         site.drover.must(*create, "--router", site.url("shop"))
-        rebalance = ("table", "rebalance", "more", "--router", source, "--dry-run")
+        rebalance = ("table", "rebalance", "more", "--router", source, "--dry-run", *ROUTER_ACCEPTED)
         site.drover.must(*rebalance, wanted=REFUSED, says="--accept replicas")
         site.drover.must(*rebalance, "--accept", "replicas")
 
 
 SHORT = (the_dump_is_the_same_afterwards, default_privileges_open_nothing, policies_check_new_rows,
-         a_disabled_rule_comes_back_disabled, later_indexes_lose_no_rows, a_job_over_http_gets_the_warnings,
+         a_disabled_rule_comes_back_disabled, later_indexes_lose_no_rows,
          one_attempt_explains_everything_to_accept, retired_tables_are_refused_with_the_live_name)
 LONG = (every_role_can_use_the_front, a_rollback_keeps_or_lists_what_was_added, a_switch_gets_more_time,
         replication_is_not_broken)

@@ -10,7 +10,7 @@ from table_apps import SPIDER, admin_url
 from table_lib import Drover
 from table_steps import YES
 from shard_nodes import BOOKKEEPING, HELPERS, TABLES, Server
-from harness import must, until
+from harness import ROUTER_LIMITS, must, until
 
 DATABASES = ("shop", "n1", "n2")
 # A loaded machine may need longer for a switch than the default allows.
@@ -55,8 +55,8 @@ class Site:
     def nodes(self, names=DATABASES[1:]):
         return [word for name in names for word in ("--node", f"{name}={self.url(name)}")]
 
-    def distribute(self, table, *accepted, shards=2, hold="0s", nodes=DATABASES[1:]):
-        accepted += ("upserts",)
+    def distribute(self, table, *accepted, shards=2, hold="0s", nodes=DATABASES[1:], limits=ROUTER_LIMITS):
+        accepted += (*limits, "upserts")
         return ("table", "distribute", table, "--url", self.url("shop"), *self.nodes(nodes), "--shards", shards,
                 "--grace-period", hold, *PATIENT, *YES, *(word for name in accepted for word in ("--accept", name)))
 

@@ -14,7 +14,7 @@ from table_live import ask
 from table_moves import layout
 from table_steps import YES, kill_at
 from frozen import is_frozen  # table_lib has put its folder on the path
-from harness import REFUSED, ROLLED_BACK, UNHEALTHY, must
+from harness import REFUSED, ROLLED_BACK, ROUTER_ACCEPTED, UNHEALTHY, must
 
 NUMBERED = {"postgres": "id BIGSERIAL PRIMARY KEY, n INT DEFAULT 0",
             "mariadb": "id BIGINT AUTO_INCREMENT PRIMARY KEY, n INT DEFAULT 0"}
@@ -28,14 +28,14 @@ def start_fronts(case, stack):
 
 
 def front(gateway, name):
-    return "--router", f"{name}={admin_url(gateway, name)}"
+    return "--router", f"{name}={admin_url(gateway, name)}", *ROUTER_ACCEPTED
 
 
 def an_update_runs_once(case, gateway):
     update = ("table", "exec", "users", "--do", "UPDATE {shard} SET n = n + 1",
               "--undo", "UPDATE {shard} SET n = n - 1")
     case.drover.must(*update, *YES, wanted=REFUSED, says="--on-routers never")
-    case.drover.must(*update, "--on-routers", "never", *YES)
+    case.drover.must(*update, "--on-routers", "never", *YES, "--accept", "lost-values:users")
     must(ask(gateway, "f1", "SELECT DISTINCT n FROM users") == [("1",)], "the rows were not updated once")
 
 

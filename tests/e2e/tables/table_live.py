@@ -11,7 +11,7 @@ from table_lib import INPUT_OR_REFUSED
 from table_moves import holds, layout
 from table_standby import Pair
 from table_steps import ADD_AGE, YES, dead, fails, kill_at, leave_held
-from harness import IS_LONG, REFUSED, ROLLED_BACK, must
+from harness import IS_LONG, REFUSED, ROLLED_BACK, ROUTER_ACCEPTED, must
 
 DROP_AGE = (*ADD_AGE[:3], "--do", ADD_AGE[6], "--undo", ADD_AGE[4], "--on-routers", "first", *YES)
 FAILOVER = ("table", "node", "failover", Pair.name, *YES)
@@ -72,6 +72,7 @@ def ask(gateway, database, query):
 
 def create_with_fronts(case, gateway):
     fronts = [word for name in ("f1", "f2") for word in ("--router", f"{name}={admin_url(gateway, name)}")]
+    fronts += ROUTER_ACCEPTED
     case.drover.must(*case.create_args(3, 2, (1, 2), *fronts), wanted=REFUSED)
     ask(gateway, "f2", "CREATE TABLE users (id INT)")
     case.drover.must(*case.create_args(3, 1, (1, 2), *fronts), wanted=ROLLED_BACK)

@@ -12,7 +12,7 @@ from table_lib import Case
 from table_live import FAILOVER, acknowledged, ask, let_work
 from table_standby import Pair
 from shard_nodes import Nodes
-from harness import must, scratch_folder
+from harness import ROUTER_ACCEPTED, must, scratch_folder
 
 CLONE_NEWNET = 0x40000000
 PATIENCE_SECONDS = 600
@@ -36,7 +36,7 @@ def lose_power(case, top, stack):
     pair = Pair(case, stack)
     url = pair.url(pair.primary, pair.standby).partition("?")[0]
     case.drover.must(*case.create_args(4, 1, (1,), "--node", f"{pair.name}={url}",
-                                       "--router", admin_url(gateway, "f1")))
+                                       "--router", admin_url(gateway, "f1"), *ROUTER_ACCEPTED))
     apps = [start(number) for number in (1, 2, 3, 4)]
     let_work(case, apps, 20)
     ip(f"rule add pref 10 ipproto tcp sport {pair.primary.port} blackhole")

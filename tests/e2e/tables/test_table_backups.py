@@ -159,7 +159,7 @@ def a_lost_front_is_restored_from_an_old_dump(site):
     site.insert(10)
     for change in ("RENAME mail TO email", "DROP fax, ADD age INT NOT NULL DEFAULT 7, ALTER v TYPE BIGINT"):
         site.drover.must("table", "exec", "users", "--do", "ALTER TABLE {shard} " + change,
-                         "--undo", "ALTER TABLE {shard} ADD unused INT", *YES)
+                         "--undo", "ALTER TABLE {shard} ADD unused INT", "--accept", "lost-values:users", *YES)
     site.drover.must("table", "rebalance", "users", "--remove", "n1", "--grace-period", "0s", *PATIENT, *YES)
     left = site.ask("SELECT tablename FROM pg_tables WHERE schemaname = 'public'", database="n1")
     must(not left, f"the removed node keeps {left}")

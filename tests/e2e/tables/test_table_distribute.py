@@ -15,7 +15,8 @@ import table_distribute_around as around
 from pasting import follow_printed_lines, follow_printed_undo
 from table_distribute_site import PATIENT, Site, Writer, check_writers, start_server
 from table_steps import YES, fails, kill_at, leave_held
-from harness import BUILD, IS_LONG, NAMES, NOT_FOUND, REFUSED, ROLLED_BACK, attempt, finish, is_chosen, must, run_in
+from harness import (BUILD, IS_LONG, NAMES, NOT_FOUND, REFUSED, ROLLED_BACK, ROUTER_ACCEPTED, attempt, finish,
+                     is_chosen, must, run_in)
 
 NUMBERED = {"postgres": "BIGINT GENERATED ALWAYS AS IDENTITY", "mariadb": "BIGINT AUTO_INCREMENT"}
 # What must be the same after a way there and back.
@@ -264,7 +265,7 @@ def create_users(site, *options):
 
 
 def a_created_table_is_gathered(site):
-    create_users(site, "--rf", 1, "--router", site.url("shop"))
+    create_users(site, "--rf", 1, "--router", site.url("shop"), *ROUTER_ACCEPTED)
     site.ask("GRANT SELECT, INSERT, UPDATE, DELETE ON users TO drover")
     Writer(site, 1)
     check_writers(site, {})

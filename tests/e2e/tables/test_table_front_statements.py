@@ -17,7 +17,7 @@ import tempfile
 import paths  # noqa: F401
 from table_distribute_site import Site, start_server
 from sql_wire import Lost, SqlError
-from harness import BUILD, IS_LONG, NAMES, finish
+from harness import BUILD, IS_LONG, NAMES, REFUSED, finish
 
 VERDICTS = ("equal", "refused", "listed", "different")
 TABLES = ("t", "r")
@@ -83,7 +83,8 @@ class Judge:
         site.ask("DROP DATABASE IF EXISTS plain", "CREATE DATABASE plain")
         for side in (self.plain, self.front):
             site.ask(*self.rules["setup"], database=side.database)
-        self.listed = set(re.findall(r"--accept ([\w-]+)", site.drover.must(*site.distribute("t"), "--dry-run")))
+        refusal = site.drover.must(*site.distribute("t", limits=()), "--dry-run", wanted=REFUSED)
+        self.listed = set(re.findall(r"--accept ([\w-]+)  -- ", refusal))
         for table in TABLES:
             site.drover.must(*site.distribute(table, *self.listed, shards=SHARDS))
             self.plain.keep("plain", table)

@@ -20,7 +20,7 @@ from table_live import ask
 from table_standby import postgres_program
 from table_steps import YES, kill_at, leave_held
 from shard_nodes import KINDS
-from harness import BLOCKED, IS_LONG, NAMES, REFUSED, ROLLED_BACK, ask_json, finish, is_chosen, must
+from harness import BLOCKED, IS_LONG, NAMES, REFUSED, ROLLED_BACK, ROUTER_ACCEPTED, ask_json, finish, is_chosen, must
 
 SERVERS = ("mariadb", "postgres")
 BEFORE_SWITCH = ("fleet.ensure.done", "store.shard.spread.committed", "fleet.spread.done", "fleet.spread-verify.done",
@@ -157,6 +157,27 @@ def lax_values_move(case):
         ask(server, "drover", "SET GLOBAL local_infile = 1")
 
 
+def a_dropped_column_needs_a_decision(case):
+    drop = ("table", "exec", "users", "--do", "ALTER TABLE {shard} DROP COLUMN v",
+            "--undo", "ALTER TABLE {shard} ADD COLUMN v TEXT", *YES)
+    case.create(2, 1, (1, 2)).fill(50)
+    case.drover.must(*drop, wanted=REFUSED, says="--accept lost-values:users")
+    case.check_rows()
+    case.drover.must(*drop, "--accept", "lost-values:users")
+
+
+def what_would_stay_behind_needs_a_decision(case):
+    case.create(2, 1, (1,)).fill(50)
+    case.nodes.all[0].ask("CREATE VIEW first_users AS SELECT id FROM users_s0")
+    try:
+        for job in reshard("--shards", 3), case.rebalance_args(add=(2,), remove=(1,)):
+            case.drover.must(*job, wanted=REFUSED, says="--accept not-copied:users*view first_users of users_s0")
+            case.drover.must(*job, "--accept", "not-copied:users", "--dry-run")
+    finally:
+        case.nodes.all[0].ask("DROP VIEW first_users")
+    case.check_rows()
+
+
 def the_table_stays_manageable(case):
     index = ("CREATE INDEX {shard}_v ON {shard} (v)", "DROP INDEX {shard}_v" + " ON {shard}" * (case.kind == "mariadb"))
     case.create(2, 1, (1, 2)).fill(50)
@@ -245,7 +266,8 @@ def banking(case):
 
 def create_fronted(case, columns, shards):
     nodes = (word for node in case.nodes.all[:2] for word in ("--node", node.option))
-    case.drover.must("table", "create", "users", "--columns", columns, "--shards", shards, "--rf", 1, "--router",
+    case.drover.must("table", "create", "users", "--columns", columns, "--shards", shards, "--rf", 1,
+                     *ROUTER_ACCEPTED, "--router",
                      admin_url(case.gateway, "f1"), *nodes, *YES)
 
 
@@ -340,6 +362,8 @@ def under_pgbench(case):
 CASES = ((up_and_down_with_kills, KINDS, ("sqlite", "mariadb")),
          (a_rollback_keeps_new_rows, KINDS, ("sqlite",)),
          (a_killed_run_is_rolled_back, KINDS, ("sqlite",)),
+         (a_dropped_column_needs_a_decision, KINDS, ("sqlite",)),
+         (what_would_stay_behind_needs_a_decision, KINDS, KINDS),
          (the_table_stays_manageable, KINDS, ("postgres",)),
          (nothing_is_lost_in_silence, KINDS, ("sqlite", "postgres")),
          (a_truncate_in_the_hold_stops_the_rollback, SERVERS, ("mariadb",)),

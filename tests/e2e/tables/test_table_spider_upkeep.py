@@ -10,7 +10,7 @@ import paths  # noqa: F401
 from table_distribute_site import PATIENT, start_server
 from table_steps import YES, fails
 from test_table_spider_backups import Shop
-from harness import NAMES, UNHEALTHY, attempt, finish, is_chosen, must, run_in
+from harness import NAMES, ROUTER_ACCEPTED, UNHEALTHY, attempt, finish, is_chosen, must, run_in
 
 DEFINERS = "SELECT DISTINCT DEFINER FROM information_schema.TRIGGERS WHERE TRIGGER_SCHEMA = 'shop'"
 
@@ -43,7 +43,8 @@ def the_links_need_not_be_readable(shop):
              "GRANT SELECT ON mysql.servers TO modest", "GRANT ALL ON shop.* TO modest", "TRUNCATE drover.twin")
     shop.drover.must("table", "drop", "bills", "--grace-period", "0s", *YES)
     shop.drover.must("table", "create", "bills", "--columns", "id BIGINT AUTO_INCREMENT PRIMARY KEY, v INT",
-                     "--shards", 2, "--rf", 1, *shop.nodes(), "--router", shop.url("shop").replace("root", "modest"),
+                     "--shards", 2, "--rf", 1, *shop.nodes(), *ROUTER_ACCEPTED,
+                     "--router", shop.url("shop").replace("root", "modest"),
                      *YES)
     shop.last_number = 0
     shop.write()

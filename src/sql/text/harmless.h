@@ -1,0 +1,6 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Tells schema changes that keep every stored value from all other statements. Pure. */
+#pragma once
+
+/* False in doubt, such as for a new type, which may round or cut the values. */
+bool dr_sql_keeps_values(const char *statement);
