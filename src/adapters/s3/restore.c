@@ -6,7 +6,7 @@
 #include "adapters/s3/objects_private.h"
 #include "base/words.h"
 
-enum outcome { PENDING, RESTORED, SAME, TAKEN, REFUSED, ALTERED, DAMAGED };
+enum outcome { PENDING, RESTORED, SAME, TAKEN, REFUSED, ALTERED, DAMAGED, PRIVATE, LATEST_ONLY };
 
 struct object {
     const struct dr_item *item;
@@ -136,8 +136,11 @@ static enum dr_code write_version(const struct restore *r, const struct object *
     if (objects_is_marker(version)) {
         return dr_s3_delete(r->store->s3, &marker, 1, err);
     }
+    /* A server that keeps real folders would take the folder for an object that exists. */
+    const bool is_conditional = is_new && o->name[strlen(o->name) - 1] != '/';
     enum dr_code rc = dr_s3_upload_create(r->store->s3, o->name, &upload, err);
-    if (rc == DR_OK && (rc = dr_s3_upload_describe(upload, version, is_new, err)) == DR_OK &&
+    if (rc == DR_OK &&
+        (rc = dr_s3_upload_describe(upload, version, is_conditional, err)) == DR_OK &&
         (rc = send_content(r, o, k, upload, err)) == DR_OK &&
         (!is_new || !o->has_parts || (rc = check_still_free(r, o, err)) == DR_OK)) {
         rc = dr_s3_upload_finish(upload, err);
@@ -161,11 +164,11 @@ static enum dr_code look(const struct restore *r, struct object *o, size_t *miss
     return rc;
 }
 
-static enum dr_code restore_object(const struct restore *r, struct object *o, struct dr_err *err)
+static enum dr_code write_object(const struct restore *r, struct object *o, struct dr_err *err)
 {
     size_t k = 0;
     bool is_new = false;
-    DR_TRY(o->outcome == PENDING ? look(r, o, &k, &is_new, err) : DR_OK);
+    DR_TRY(look(r, o, &k, &is_new, err));
     if (o->outcome != PENDING) {
         return DR_OK;
     }
@@ -192,6 +195,23 @@ static enum dr_code restore_object(const struct restore *r, struct object *o, st
         o->outcome = o->outcome == SAME ? RESTORED : is_written ? ALTERED : TAKEN;
     }
     return rc;
+}
+
+/* An object that was there already may have been made private on purpose, and stays so. */
+static enum dr_code restore_object(const struct restore *r, struct object *o, struct dr_err *err)
+{
+    bool are_lost = false;
+    if (o->outcome != PENDING) {
+        return DR_OK;
+    }
+    DR_TRY(write_object(r, o, err));
+    if (o->outcome == SAME || (o->outcome == RESTORED && !r->is_dry)) {
+        const json_t *latest = json_array_get(o->history, json_array_size(o->history) - 1);
+        DR_TRY(dr_s3_check_grants(r->store->s3, o->name, latest, o->outcome == RESTORED, &are_lost,
+                                  err));
+    }
+    o->outcome = are_lost ? PRIVATE : o->outcome;
+    return DR_OK;
 }
 
 static enum dr_code restore_small(void *arg, size_t i, struct dr_err *err)
@@ -229,10 +249,11 @@ static enum dr_code report(const struct object *o, const struct dr_batch *batch,
              "the bucket does not take it; check that it has versioning and keys as before"},
         [ALTERED] = {DR_REJECT_ALTERED, "it was written, but reads back differently"},
         [DAMAGED] = {DR_REJECT_DAMAGED, "its archived bytes are damaged"},
-        {DR_REJECT_DEFINITION,
-         "its old versions are not back, because the bucket's versioning is off"},
+        [PRIVATE] = {DR_REJECT_ALTERED, "it is back, but without its ACL; set that again"},
+        [LATEST_ONLY] = {DR_REJECT_DEFINITION,
+                         "its old versions are not back, because the bucket's versioning is off"},
     };
-    const size_t why = o->outcome <= SAME && o->first > 0 ? DAMAGED + 1 : o->outcome;
+    const size_t why = o->outcome <= SAME && o->first > 0 ? LATEST_ONLY : o->outcome;
     tally->restored += why == RESTORED;
     tally->same += why == SAME;
     tally->conflicts += why == TAKEN;

@@ -283,8 +283,18 @@ struct census {
 static enum dr_code try_reading(struct objects_store *s, const struct listing *l,
                                 struct dr_err *err)
 {
+    struct objects_reading listed = {.name = l->example, .depth = OBJECTS_LISTED};
+    const enum dr_code listing = objects_has_versions(s) ? objects_read(s, &listed, err) : DR_OK;
+    DR_AUTO(json) json_t *history = listed.history;
+    DR_TRY(listing);
+    /* A version has permissions of its own. */
+    const json_t *latest = json_array_get(history, json_array_size(history) - 1);
     struct dr_s3_piece piece = {
-        .name = l->example, .bytes = 1, .asks_tags = true, .asks_upload = true};
+        .name = l->example,
+        .version = objects_is_marker(latest) ? nullptr : dr_json_get_text(latest, "id"),
+        .bytes = 1,
+        .asks_tags = true,
+        .asks_upload = true};
     const enum dr_code rc = dr_s3_read(s->s3, &piece, err);
     dr_free(piece.data);
     json_decref(s->example);

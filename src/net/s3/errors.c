@@ -123,7 +123,8 @@ static bool is_success(const struct s3_request *request, const struct s3_reply *
     if (request->root != nullptr) {
         return s3_xml_is(reply->xml, request->root);
     }
-    return strcmp(request->method, "PUT") != 0 || reply->headers[S3_ETAG].value[0] != '\0';
+    return strcmp(request->method, "PUT") != 0 || request->is_setting ||
+           reply->headers[S3_ETAG].value[0] != '\0';
 }
 
 static bool shows_secret(const char *text, const struct s3_credentials *c)

@@ -116,3 +116,53 @@ enum dr_code s3_grants_add(struct dr_s3 *s3, const struct dr_s3_piece *piece, js
     }
     return DR_OK;
 }
+
+static enum dr_code is_private(struct dr_s3 *s3, const char *name, bool *out, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *today = json_object();
+    DR_TRY(s3_grants_add(s3, &(struct dr_s3_piece){.name = name}, &today, err));
+    *out = json_object_size(today) == 0;
+    return DR_OK;
+}
+
+/* The usual ACL has a name, and some servers take only that. */
+static bool is_public_read(const json_t *grants)
+{
+    const char *owners = dr_json_get_string(grants, "x-amz-grant-full-control");
+    return json_object_size(grants) == 2 && dr_starts_with(owners, "id=") &&
+           strchr(owners, ',') == nullptr &&
+           dr_json_has_text(grants, "x-amz-grant-read",
+                            "uri=\"http://acs.amazonaws.com/groups/global/AllUsers\"");
+}
+
+enum dr_code dr_s3_check_grants(struct dr_s3 *s3, const char *name, const json_t *facts,
+                                bool may_write, bool *are_lost_out, struct dr_err *err)
+{
+    json_t *grants = json_object_get(facts, "grants");
+    *are_lost_out = false;
+    DR_TRY(grants != nullptr ? is_private(s3, name, are_lost_out, err) : DR_OK);
+    if (!*are_lost_out || !may_write) {
+        return DR_OK;
+    }
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_ERR_BYTES);
+    DR_AUTO(json) json_t *only = json_pack("{s:O}", "grants", grants);
+    DR_AUTO(str) struct dr_str query = {};
+    DR_AUTO(s3_reply) struct s3_reply reply = {};
+    struct s3_lines lines = {.arena = arena};
+    if (is_public_read(grants)) {
+        lines.line[0] = "x-amz-acl: public-read";
+    } else {
+        DR_TRY(s3_lines_from_facts(s3, only, S3_WITH_GRANTS, &lines, err));
+    }
+    s3_query_add(&query, "acl", "");
+    const struct s3_request request = {.action = "write the ACL of",
+                                       .method = "PUT",
+                                       .name = name,
+                                       .query = &query,
+                                       .lines = &lines,
+                                       .body = "",
+                                       .is_setting = true};
+    return s3_send(s3, &request, &reply, &(struct dr_err){}) == DR_OK
+               ? is_private(s3, name, are_lost_out, err)
+               : DR_OK;
+}

@@ -111,9 +111,8 @@ DR_MUST enum dr_code dr_s3_locks_new_objects(struct dr_s3 *s3, bool *out, struct
 /* Appends the prefix of each lifecycle rule that removes objects or their versions. */
 DR_MUST enum dr_code dr_s3_expiring_prefixes(struct dr_s3 *s3, json_t *list, struct dr_err *err);
 
-#define DR_S3_HIDES_GRANTS                                                                         \
-    "hides_grants" /* a flag of the facts: the login may not read the ACL                          \
-                    */
+/* A flag of the facts: the login may not read the ACL. */
+#define DR_S3_HIDES_GRANTS "hides_grants"
 
 /* A piece of an object, and what else a copy of the object needs. */
 struct dr_s3_piece {
@@ -130,6 +129,11 @@ struct dr_s3_piece {
     json_t *facts;
 };
 DR_MUST enum dr_code dr_s3_read(struct dr_s3 *s3, struct dr_s3_piece *piece, struct dr_err *err);
+
+/* Whether the object is private although `facts` has grants. Some servers ignore those of a write,
+ * so with `may_write` this first tries to set them by a request of their own. */
+DR_MUST enum dr_code dr_s3_check_grants(struct dr_s3 *s3, const char *name, const json_t *facts,
+                                        bool may_write, bool *are_lost_out, struct dr_err *err);
 
 /* Writes an object of unknown size in parts. It appears at dr_s3_upload_finish(), whole. One thread
  * per upload. After a failure, only destroy it. */

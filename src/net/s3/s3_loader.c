@@ -121,6 +121,12 @@ enum dr_code dr_s3_read(struct dr_s3 *s3, struct dr_s3_piece *piece, struct dr_e
     return CALL(dr_s3_read)(s3, piece, err);
 }
 
+enum dr_code dr_s3_check_grants(struct dr_s3 *s3, const char *name, const json_t *facts,
+                                bool may_write, bool *are_lost_out, struct dr_err *err)
+{
+    return CALL(dr_s3_check_grants)(s3, name, facts, may_write, are_lost_out, err);
+}
+
 enum dr_code dr_s3_upload_describe(struct dr_s3_upload *upload, const json_t *facts, bool is_new,
                                    struct dr_err *err)
 {

@@ -149,8 +149,9 @@ struct s3_request {
     size_t answer_bytes; /* of an object's data */
     const char *root;    /* the XML element that a success must bring, or NULL */
     uint64_t limit_ms;
-    bool is_for_server;                     /* at a configured endpoint, and for no bucket */
-    bool is_slow;                           /* the server may work for minutes before it answers */
+    bool is_for_server; /* at a configured endpoint, and for no bucket */
+    bool is_setting;    /* a PUT of something else than bytes, which gets no ETag */
+    bool is_slow;       /* the server may work for minutes before it answers */
     const struct s3_encryption *encryption; /* NULL unless it creates an object */
 };
 

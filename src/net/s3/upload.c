@@ -97,8 +97,9 @@ static enum dr_code send_adapting(struct dr_s3_upload *u, struct s3_request requ
     const unsigned wanted = u->extras & carried;
     for (unsigned extras = wanted;; extras = (extras - 1) & wanted) {
         const enum dr_code rc = send_with(u, request, extras, reply, err);
-        const bool is_rejected =
-            rc == DR_UNSUPPORTED || (rc == DR_INPUT && reply->http.status == 400);
+        const bool is_rejected = rc == DR_UNSUPPORTED ||
+                                 (rc == DR_INPUT && reply->http.status == 400) ||
+                                 (rc == DR_DENIED && (extras & S3_WITH_GRANTS) != 0);
         if (rc == DR_OK && (wanted & ~extras & S3_WITH_CONDITION) != 0) {
             u->s3->rejects_conditions = true;
         }

@@ -69,6 +69,20 @@ class Site:
 
 
 @case
+def folder_markers_and_acls_come_back(s):
+    s.top = ""  # SeaweedFS cannot set the ACL of a name with a slash
+    names = ["marked/", *(f"marked/{n}" for n in range(9))]
+    for name in *names, "public":
+        s.put(name, b"" if name.endswith("/") else b"x")
+    send("PUT", "/files/public", b"", {"x-amz-acl": "public-read"}, acl="")
+    s.purge("--key", "public", prefix="marked")
+    s.roll_back()
+    listing = ElementTree.fromstring(send("GET", "/files", prefix="marked")[1])
+    assert [key.text for key in listing.iterfind(".//{*}Key")] == names
+    assert b"/AllUsers" in send("GET", "/files/public", acl="")[1]
+
+
+@case
 def objects_come_back_with_all_they_had(s):
     names = ["a b+c%20d.txt", "a..b", "é 🐑/<x>&'\"?#", "a/b", "a-b", "a.c/d", "a0", "*", "deep/" * 9 + "x"]
     for n, name in enumerate(names):

@@ -301,11 +301,14 @@ class Acls:
 
     def __init__(self, ownership="ObjectWriter", is_denied=False):
         self.ownership, self.is_denied, self.reads, self.written = ownership, is_denied, 0, {}
+        self.private = {"a/0"}
 
     def __call__(self, method, path, query, headers):
         name, asked = path.split("/", 2)[-1], dict(parse_qsl(query, True))
         if grants := {key: headers.pop(key) for key in list(headers) if key.startswith("x-amz-grant-")}:
             self.written[name] = grants
+        elif method == "PUT" and not query:
+            self.private.add(name)
         if "ownershipControls" in asked:
             return 200, (f"<OwnershipControls><Rule><ObjectOwnership>{self.ownership}</ObjectOwnership></Rule>"
                          "</OwnershipControls>")
@@ -314,7 +317,7 @@ class Acls:
         self.reads += 1
         if self.is_denied:
             return 403, "<Error><Code>AccessDenied</Code></Error>"
-        others = [(f"<URI>{self.EVERYBODY}</URI>", "READ"), ("<ID>partner</ID>", "READ")] * (name != "a/0")
+        others = [(f"<URI>{self.EVERYBODY}</URI>", "READ"), ("<ID>partner</ID>", "READ")] * (name not in self.private)
         listed = "".join(f"<Grant><Grantee>{grantee}</Grantee><Permission>{permission}</Permission></Grant>"
                          for grantee, permission in [(self.OWNER, "FULL_CONTROL"), *others])
         return 200, (f"<AccessControlPolicy><Owner>{self.OWNER}</Owner><AccessControlList>{listed}"
@@ -331,6 +334,16 @@ def objects_come_back_with_their_acls(s):
     s.round_trip()
     shared = {"x-amz-grant-full-control": 'id="own"', "x-amz-grant-read": f'uri="{Acls.EVERYBODY}", id="partner"'}
     same(s.answer.written, dict.fromkeys(("a/1", "a/2", "a/parts"), shared))
+
+
+@case
+def an_object_whose_acl_is_refused_comes_back_private_and_is_listed(s):
+    before, s.answer = s.facts(), Acls()
+    s.purge()
+    s.refuse = lambda method, headers: "x-amz-grant-read" in headers and (403, "AccessDenied")
+    for _ in range(2):
+        items = json.loads(s.drover("rollback", "last", "--yes", code=BLOCKED).stdout)["items"]
+        same((items["undone"], items["misfits"], s.facts()), (1, 2, before))
 
 
 @case
