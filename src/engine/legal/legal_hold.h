@@ -70,6 +70,9 @@ DR_MUST enum dr_code dr_legal_hold_plan(struct dr_plan *p, struct dr_store *stor
  * change its items. `q` and `store` may be NULL. */
 DR_MUST enum dr_code dr_legal_hold_guard_marks(struct dr_queue *q, const struct dr_plan *p,
                                                struct dr_store *store, struct dr_err *err);
+/* The same before a step changes items, since the hold may be newer than the plan. */
+DR_MUST enum dr_code dr_legal_hold_guard_step(struct dr_queue *q, const struct dr_lease *lease,
+                                              struct dr_store *store, struct dr_err *err);
 /* The same for work without a plan, on one table of an SQL database. Connects. */
 DR_MUST enum dr_code dr_legal_hold_guard_marks_on(struct dr_queue *q, const char *url,
                                                   const char *table, struct dr_err *err);

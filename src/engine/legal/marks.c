@@ -2,8 +2,8 @@
 /* Makes a hold known where its data is. Any thread.
  *
  * A hold lives in one state, but a colleague's data folder, or a new or restored state, reaches the
- * same rows. So each hold leaves a mark in its stores, and every plan reads the marks. One whose
- * hold this state does not know refuses the jobs on its tables. A mark is
+ * same rows. So each hold leaves a mark in its stores, and every plan and step reads the marks. One
+ * whose hold this state does not know refuses the jobs on its tables. A mark is
  *
  *     {"id", "hold": NAME, "added_ms", "installation", "database", "tables": [TABLE]}
  *
@@ -17,6 +17,7 @@
 #include "base/shell.h"
 #include "base/words.h"
 #include "engine/legal/legal_private.h"
+#include "engine/operation/stored.h"
 #include "engine/plan/builder.h"
 #include "engine/queue/generation.h"
 #include "sql/db/sqldb.h"
@@ -218,21 +219,24 @@ static enum dr_code guard_table(struct dr_store *store, const char *shown, const
                           : dr_store_guard_legal_table(store, own, dot + 1, err);
 }
 
-/* DR_REFUSED if one of the store's holds concerns a table that the plan changes. */
-static enum dr_code guard_tables(struct dr_store *store, const struct dr_plan *p,
-                                 struct dr_err *err)
+/* What a plan or a step changes. */
+struct work {
+    const char *url, *target, *database;
+    const json_t *tree;  /* the tables of a family, or NULL */
+    const json_t *names; /* otherwise these collections; null stands for all of the database */
+};
+
+/* DR_REFUSED if one of the store's holds concerns the work. */
+static enum dr_code guard_tables(struct dr_store *store, const struct work *w, struct dr_err *err)
 {
-    const char *database = p->request->database;
-    const json_t *tree = json_object_get(p->facts, "tree");
-    DR_JSON_EACH (line, tree) {
+    DR_JSON_EACH (line, w->tree) {
         if (!dr_json_has_text(line, "action", "keep")) {
-            DR_TRY(guard_table(store, dr_json_get_string(line, "table"), database, err));
+            DR_TRY(guard_table(store, dr_json_get_string(line, "table"), w->database, err));
         }
     }
-    for (uint32_t i = 0; tree == nullptr && i < p->part_count; i++) {
-        const char *name = p->part[i]->collection;
-        DR_TRY(name != nullptr ? guard_table(store, name, database, err)
-                               : dr_store_guard_legal_table(store, database, nullptr, err));
+    DR_JSON_EACH (name, w->tree == nullptr ? w->names : nullptr) {
+        DR_TRY(json_is_string(name) ? guard_table(store, json_string_value(name), w->database, err)
+                                    : dr_store_guard_legal_table(store, w->database, nullptr, err));
     }
     return DR_OK;
 }
@@ -266,6 +270,22 @@ static enum dr_code refuse(const char *target, const char *url, const json_t *ma
                    dr_shell_quote(dr_named_show(url, shown, sizeof shown)).text);
 }
 
+/* Opens a handle of its own, because the caller still borrows what its handle has read. */
+static enum dr_code guard_work(const json_t *foreign, const struct work *w, struct dr_err *err)
+{
+    struct dr_store *store = nullptr;
+    enum dr_code rc = dr_store_open(w->url, &store, err);
+    for (size_t i = 0; rc == DR_OK && i < json_array_size(foreign); i++) {
+        obey_mark(store, json_array_get(foreign, i));
+        rc = guard_tables(store, w, err);
+        if (rc == DR_REFUSED) {
+            rc = refuse(w->target, w->url, json_array_get(foreign, i), err);
+        }
+    }
+    dr_store_close(store);
+    return rc;
+}
+
 static enum dr_code guard_own_table(const struct dr_plan *p, struct dr_err *err)
 {
     for (uint32_t i = 0; i < p->part_count; i++) {
@@ -293,17 +313,37 @@ enum dr_code dr_legal_hold_guard_marks(struct dr_queue *q, const struct dr_plan 
     if (json_array_size(foreign) == 0) {
         return DR_OK;
     }
-    struct dr_store *second = nullptr; /* the plan still borrows what the first handle has read */
-    enum dr_code rc = dr_store_open(r->store_url, &second, err);
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(foreign); i++) {
-        obey_mark(second, json_array_get(foreign, i));
-        rc = guard_tables(second, p, err);
-        if (rc == DR_REFUSED) {
-            rc = refuse(p->target, r->store_url, json_array_get(foreign, i), err);
-        }
+    DR_AUTO(json) json_t *names = json_array();
+    for (uint32_t i = 0; i < p->part_count; i++) {
+        const char *name = p->part[i]->collection;
+        DR_TRY(dr_json_add(names, name != nullptr ? json_string_nocheck(name) : json_null(), err));
     }
-    dr_store_close(second);
-    return rc;
+    const struct work w = {r->store_url, p->target, r->database, json_object_get(p->facts, "tree"),
+                           names};
+    return guard_work(foreign, &w, err);
+}
+
+enum dr_code dr_legal_hold_guard_step(struct dr_queue *q, const struct dr_lease *lease,
+                                      struct dr_store *store, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *query = json_loads(lease->query, 0, nullptr);
+    const char *name = dr_json_get_text(json_object_get(query, "range"), "collection");
+    if (name == nullptr) {
+        return DR_OK;
+    }
+    DR_AUTO(free) char *database = dr_strndup(name, strcspn(name, "."));
+    DR_AUTO(json) json_t *foreign = json_array();
+    DR_TRY(read_foreign_marks(q, store, database, false, foreign, err));
+    if (json_array_size(foreign) == 0) {
+        return DR_OK;
+    }
+    DR_AUTO(json) json_t *summary = nullptr;
+    DR_AUTO(json) json_t *names = json_pack("[s]", name);
+    DR_TRY(names == nullptr ? dr_fail_text(err)
+                            : dr_job_read_summary(q, lease->op_id, &summary, err));
+    const struct work w = {lease->store_url, name, database,
+                           json_object_get(json_object_get(summary, "layout"), "tree"), names};
+    return guard_work(foreign, &w, err);
 }
 
 enum dr_code dr_legal_hold_guard_marks_on(struct dr_queue *q, const char *url, const char *table,

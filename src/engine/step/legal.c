@@ -52,6 +52,9 @@ enum dr_code dr_step_begin_legal(struct dr_step_run *run, struct dr_err *err)
         return DR_OK; /* what is missing may always come back */
     }
     DR_TRY(dr_legal_hold_guard_session(s, err));
+    if (run->lease->kind == DR_STEP_ERASE) {
+        DR_TRY(dr_legal_hold_guard_step(q, run->lease, s->store, err));
+    }
     return dr_legal_count_before(q, run->lease, s->store, err);
 }
 

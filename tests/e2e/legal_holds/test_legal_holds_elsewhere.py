@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 """A legal hold is known to other installations, and keeps the relatives of its rows."""
+import json
+import pathlib
 import sys
 
 import paths  # noqa: F401
 from legal_holds_site import open_site
-from harness import ALL, KILLED, REFUSED, case, run_cases, run_drover
+from harness import ALL, BLOCKED, KILLED, REFUSED, case, run_cases, run_drover
 
 USUAL = "sqlite", "postgres", "mariadb"
 
@@ -29,6 +31,26 @@ def another_installation_is_refused_until_the_release(s):
     s.drover("legal-hold", "release", "secret-case")
     as_colleague(s, *s.job("a_items", "id < 9"))
     assert (len(s.ids("a_orders")), len(s.ids("a_items")), len(s.ids("free"))) == (50, 92, 12)
+
+
+@case(*USUAL, long=ALL)
+def a_plan_that_is_older_than_the_hold_deletes_nothing(s):
+    s.shop("a")
+    s.accounts("t", 20)
+    for table, kind in ("t", "sql.purge"), ("a_accounts", "sql.purge-family"):
+        job = pathlib.Path(f"{s.data}-{table}.json")
+        job.write_text(json.dumps({"kind": kind, "store": s.url, "table": table, "where": "id < 9"}))
+        as_colleague(s, "plan", job, "--save")
+    before = s.ids("t"), s.ids("a_items")
+    s.hold("late", "t", "id = 3")
+    s.hold("later", "a_items", "id > 0", "--without-children")
+    for op, name in ("1", "late"), ("2", "later"):
+        assert f"legal hold {name}," in as_colleague(s, "run", op, "--yes", code=BLOCKED)
+    assert (s.ids("t"), s.ids("a_items")) == before
+    s.drover("legal-hold", "release", "late")
+    as_colleague(s, "quarantine", "retry", "1", "--yes")
+    as_colleague(s, "run", "1")
+    assert s.ids("t") == list(range(9, 21))
 
 
 @case("sqlite", long=USUAL)
