@@ -17,8 +17,8 @@ static const char *const option_types[] = {
     [DR_OPT_MS] = "span",
 };
 
-/* All parts are one document, so that each can use the anchors of the first ones. */
-/* Every command loads the configuration, which needs only the parts of kinds that have a route. */
+/* All parts are one document, so that each can use the anchors of the first ones. Every command
+ * loads the configuration, which needs only the parts of kinds that have a route. */
 static enum dr_code read_parts(enum dr_schema schema, struct dr_yaml **out, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str text = {};

@@ -15,10 +15,11 @@ constexpr size_t NAME_BYTES = 32;
 static size_t find_in(const struct dr_str *sql, const char *table, const char *text)
 {
     DR_AUTO(free) char *create = dr_asprintf("CREATE TABLE %s(", table);
-    const char *start = strstr(sql->data, create);
+    const char *all = dr_str_text(sql);
+    const char *start = strstr(all, create);
     const char *found = start == nullptr ? nullptr : strstr(start, text);
     assert(found != nullptr);
-    return (size_t)(found - sql->data);
+    return (size_t)(found - all);
 }
 
 static void splice(struct dr_str *sql, size_t at, size_t removed_bytes, const char *text)
@@ -45,7 +46,7 @@ static void fold_dropped(struct dr_str *sql, const char *table, const char *colu
 {
     DR_AUTO(free) char *line = dr_asprintf("\n, %s ", column);
     const size_t at = find_in(sql, table, line);
-    splice(sql, at, 1 + strcspn(sql->data + at + 1, "\n"), "");
+    splice(sql, at, 1 + strcspn(dr_str_text(sql) + at + 1, "\n"), "");
 }
 
 /* Returns whether the line of a migration need not run any more. */
@@ -67,7 +68,8 @@ static bool fold(struct dr_str *sql, const char *line)
     }
     if (sscanf(line, "ALTER TABLE %31s RENAME COLUMN %31s TO %31[a-z_]", table, column, renamed) ==
         3) {
-        splice(sql, find_in(sql, table, column), strlen(column), renamed);
+        DR_AUTO(free) char *word = dr_asprintf(" %s ", column);
+        splice(sql, find_in(sql, table, word) + 1, strlen(column), renamed);
         return true;
     }
     return false;

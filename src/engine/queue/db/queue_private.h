@@ -169,7 +169,7 @@ void dr_q_return_reserve(struct dr_queue *q);
 bool dr_q_find_command(const struct dr_queue *q, int64_t number, char *holder, size_t holder_bytes);
 /* schema.c: the script that turns `version` into the next. */
 const char *dr_q_migration(int64_t version);
-enum dr_code dr_q_create_file_schema(struct dr_queue *q, struct dr_err *err);
+DR_MUST enum dr_code dr_q_create_file_schema(struct dr_queue *q, struct dr_err *err);
 /* upgrade.c: converts what SQL cannot, in a queue that had the version `from`. Call it after the
  * scripts, in their transaction. */
 DR_MUST enum dr_code dr_q_upgrade_rows(struct dr_queue *q, int64_t from, struct dr_err *err);
