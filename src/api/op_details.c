@@ -29,7 +29,7 @@ enum dr_code dr_api_op_plan(struct dr_call *c, struct dr_err *err)
 json_t *dr_api_start_question(const json_t *question, const json_t *summary)
 {
     json_t *shown = dr_question_show(question, "");
-    dr_json_put(&shown, "needs_acceptance", json_boolean(dr_question_needs_acceptance(summary)));
+    dr_json_put(&shown, "needs_acceptance", json_false()); /* such a job is refused */
     return shown;
 }
 

@@ -33,6 +33,8 @@ static void additions_and_indexes_keep_values(void **state)
         "ALTER TABLE {shard} ENABLE ROW LEVEL SECURITY",
         "CREATE INDEX {shard}_tags ON {shard} USING gin (tags)",
         "DROP INDEX {shard}_tags",
+        "CREATE UNIQUE INDEX {shard}_mail ON {shard} (mail)",
+        "ALTER TABLE {shard} ALTER age DROP DEFAULT, DROP PRIMARY KEY",
         "GRANT SELECT, DELETE ON {shard} TO app",
         nullptr};
     expect_all(statements, true);
@@ -56,6 +58,12 @@ static void whatever_drops_or_rewrites_does_not(void **state)
         "CREATE OR REPLACE TABLE {shard} (id INT)",
         "CREATE INDEX i ON {shard} (a); DELETE FROM {shard}",
         "DROP TABLE {shard}",
+        "ALTER TABLE {shard} DROP policy",
+        "ALTER TABLE {shard} DROP key CASCADE",
+        "ALTER TABLE {shard} DROP index, ADD a INT",
+        "ALTER TABLE {shard} ALTER total SET EXPRESSION AS (1)",
+        "CREATE OR REPLACE DATABASE shop /* {shard} */",
+        "CREATE TABLE x AS WITH d AS (DELETE FROM {shard} RETURNING *) SELECT * FROM d",
         "UPDATE {shard} SET n = n + 1",
         "WITH gone AS (DELETE FROM {shard} RETURNING id) SELECT 1",
         "TRUNCATE {shard}",

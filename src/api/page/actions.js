@@ -17,7 +17,6 @@ const reasonInput = () => h('input', {maxlength: 200});
 export function ask(verb, question, content, submit, options) {
   const answer = question.name !== null && h('input', {...VERBATIM, required: true, autofocus: true});
   const parts = [questionText(question), content, answer && field(['Type ', h('code', question.name), ' to go on'], answer)];
-  if (question.needs_acceptance) return dialog(`${verb}?`, parts.slice(0, -1));
   return dialog(`${verb}?`, parts, verb, async () => {
     if (answer && !question.answers.includes(answer.value)) throw new Error('That is not the name. Nothing was done.');
     await submit();

@@ -112,7 +112,7 @@ export function jobForm(editor) {
     const plan = await postText('plans', editor.body(false));
     if (body !== editor.body(true)) return; // edited while the plan was made
     const hasSample = session.rows && session.kinds.find(({name}) => name === plan.kind)?.has_sample;
-    const next = !plan.nothing_due && !plan.question.needs_acceptance && [h('button.primary', 'Continue'), hasSample && button('Show some rows', () => showSample(editor.body(false)))];
+    const next = !plan.nothing_due && [h('button.primary', 'Continue'), hasSample && button('Show some rows', () => showSample(editor.body(false)))];
     preview.replaceChildren(card('Plan', form(planView(plan, plan.question), next, () => store(body))));
     preview.focus();
   });

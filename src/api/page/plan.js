@@ -20,11 +20,10 @@ export const scopeFacts = plan => facts([
   ...warningsOf(plan).map(warningFact),
 ]);
 
-export const questionText = ({text, warning, warnings = [], needs_acceptance: isOpen}) => [
+export const questionText = ({text, warning, warnings = []}) => [
   h('p.question', text),
   warning && h('p.note.warn', capital(warning)),
   ...warnings.map(({code, message, hint}) => h(hint ? 'p.note' : 'p.note.warn', {'data-warning': code}, capital(message))),
-  isOpen && h('p.note.bad', 'Check that the application can live with the warnings below. Then plan again with their names under Accept.'),
 ];
 
 export function undoNote(plan) {

@@ -191,13 +191,3 @@ json_t *dr_question_show(const json_t *question, const char *typed)
                      dr_json_get_flag(question, "yes_no") ? nullptr : name, "answers", target,
                      table);
 }
-
-bool dr_question_needs_acceptance(const json_t *summary)
-{
-    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_ERR_BYTES);
-    const struct dr_warning *w = dr_warnings_first(dr_plan_stored_warnings(summary, arena));
-    while (w != nullptr && (w->accept == nullptr || w->is_accepted)) {
-        w = w->next;
-    }
-    return w != nullptr;
-}

@@ -26,5 +26,3 @@ json_t *dr_question_of_policy(const char *name, const char *approval_id);
  * enough, "answers": [the names that are accepted]}. `typed` is the person's own name for the
  * target, or "". */
 json_t *dr_question_show(const json_t *question, const char *typed);
-/* Whether the plan has a warning that a person must accept by name, instead of being asked. */
-bool dr_question_needs_acceptance(const json_t *summary);

@@ -4,52 +4,81 @@
 
 #include "sql/text/sqlscan.h"
 
-#define HARMLESS_VERBS "ALTER CREATE DROP GRANT REVOKE COMMENT ANALYZE OPTIMIZE VACUUM REINDEX"
-#define WITHOUT_VALUES                                                                             \
-    "INDEX KEY CONSTRAINT CHECK DEFAULT NOT FOREIGN PRIMARY TRIGGER POLICY IDENTITY EXPRESSION "   \
-    "VIEW STATISTICS"
-#define ALTERS_VALUES "MODIFY CHANGE CONVERT IGNORE TRUNCATE DETACH DISCARD EXCHANGE ENGINE"
+#define ONLY_HARMLESS "GRANT REVOKE COMMENT ANALYZE OPTIMIZE VACUUM REINDEX"
+#define WITHOUT_VALUES "INDEX TRIGGER POLICY VIEW STATISTICS"
+#define PARTS_WITHOUT_VALUES "INDEX KEY CONSTRAINT CHECK NOT FOREIGN PRIMARY"
+#define ALTERS_VALUES                                                                              \
+    "MODIFY CHANGE CONVERT IGNORE TRUNCATE DETACH DISCARD EXCHANGE ENGINE EXPRESSION UNLOGGED"
 
-/* `before` has the two tokens before `t`, the nearer one first. */
-static bool loses_values(bool is_alter, const struct dr_sql_token before[2], struct dr_sql_token t)
+static bool ends_statement(struct dr_sql_token t)
 {
-    if (dr_sql_token_is(before[0], "DROP")) {
-        return !dr_sql_token_is(t, WITHOUT_VALUES);
-    }
-    if (dr_sql_token_is(before[0], "REPLACE") && dr_sql_token_is(t, "TABLE")) {
-        return true;
-    }
-    const bool is_new_name =
-        dr_sql_token_is(before[0], "ADD COLUMN EXISTS RENAME TO") || *before[0].at == '(';
-    const bool is_new_type = dr_sql_token_is(t, "TYPE") &&
-                             dr_sql_token_is(before[1], "ALTER COLUMN SET") && *before[0].at != ',';
-    return is_alter && !is_new_name && (is_new_type || dr_sql_token_is(t, ALTERS_VALUES));
+    return t.len == 0 || *t.at == ';';
 }
 
-static bool keeps_values_in(enum dr_dialect dialect, const char *statement)
+/* `what` follows a DROP. Alone, even a word like "key" is the name of a column. */
+static bool drops_values(enum dr_dialect dialect, struct dr_sql_token what)
 {
-    const struct dr_sql_token start = {statement, 0};
-    struct dr_sql_token before[2] = {start, start};
-    bool is_alter = false;
-    for (struct dr_sql_token t = dr_sql_scan_after(dialect, start); t.len > 0;
+    const struct dr_sql_token next = dr_sql_scan_after(dialect, what);
+    const bool is_alone =
+        ends_statement(next) || *next.at == ',' || dr_sql_token_is(next, "CASCADE RESTRICT WAIT");
+    return !dr_sql_token_is(what, "DEFAULT") &&
+           (is_alone || !dr_sql_token_is(what, PARTS_WITHOUT_VALUES));
+}
+
+static bool alter_keeps_values(enum dr_dialect dialect, struct dr_sql_token verb)
+{
+    struct dr_sql_token earlier = verb, last = verb;
+    for (struct dr_sql_token t = dr_sql_scan_after(dialect, verb); !ends_statement(t);
          t = dr_sql_scan_after(dialect, t)) {
-        const bool is_verb = before[0].len == 0 || *before[0].at == ';';
-        if (is_verb ? !dr_sql_token_is(t, HARMLESS_VERBS) : loses_values(is_alter, before, t)) {
+        const bool is_name =
+            dr_sql_token_is(last, "ADD COLUMN EXISTS RENAME TO") || *last.at == '(';
+        const bool is_new_type =
+            dr_sql_token_is(t, "TYPE") && dr_sql_token_is(earlier, "ALTER COLUMN SET");
+        if (dr_sql_token_is(last, "DROP")
+                ? drops_values(dialect, t)
+                : !is_name && (is_new_type || dr_sql_token_is(t, ALTERS_VALUES))) {
             return false;
         }
-        is_alter = is_verb ? dr_sql_token_is(t, "ALTER") : is_alter;
-        before[1] = before[0];
-        before[0] = t;
+        earlier = last;
+        last = t;
     }
     return true;
+}
+
+static bool statement_keeps_values(enum dr_dialect dialect, struct dr_sql_token verb)
+{
+    struct dr_sql_token object = dr_sql_scan_after(dialect, verb);
+    while (dr_sql_token_is(object, "OR REPLACE UNIQUE FULLTEXT SPATIAL")) {
+        object = dr_sql_scan_after(dialect, object);
+    }
+    if (dr_sql_token_is(verb, "CREATE DROP")) {
+        return dr_sql_token_is(object, WITHOUT_VALUES);
+    }
+    return dr_sql_token_is(verb, "ALTER") ? alter_keeps_values(dialect, verb)
+                                          : dr_sql_token_is(verb, ONLY_HARMLESS);
 }
 
 /* The engine is not always known, and each has its own quotes and comments. */
 bool dr_sql_keeps_values(const char *statement)
 {
-    bool keeps = true;
-    for (enum dr_dialect d = DR_SQL_MARIADB; keeps && d <= DR_SQL_SQLITE; d++) {
-        keeps = keeps_values_in(d, statement);
+    for (enum dr_dialect d = DR_SQL_MARIADB; d <= DR_SQL_SQLITE; d++) {
+        struct dr_sql_token last = {statement, 0};
+        for (struct dr_sql_token t = dr_sql_scan_after(d, last); t.len > 0;
+             t = dr_sql_scan_after(d, t)) {
+            if (ends_statement(last) && !statement_keeps_values(d, t)) {
+                return false;
+            }
+            last = t;
+        }
     }
-    return keeps;
+    return true;
+}
+
+bool dr_sql_may_do_nothing(const char *statement)
+{
+    bool may = false;
+    for (enum dr_dialect d = DR_SQL_MARIADB; !may && d <= DR_SQL_SQLITE; d++) {
+        may = dr_sql_scan_find(d, statement, "EXISTS") != nullptr;
+    }
+    return may;
 }

@@ -4,3 +4,5 @@
 
 /* False in doubt, such as for a new type, which may round or cut the values. */
 bool dr_sql_keeps_values(const char *statement);
+/* Whether it has IF EXISTS or IF NOT EXISTS, so that its success proves no change. */
+bool dr_sql_may_do_nothing(const char *statement);

@@ -108,6 +108,11 @@ enum dr_code table_plan_exec(struct table_plan_planner *p, struct dr_err *err)
         dr_require_decision(p->plan->warnings, DR_LOSS_INCOMPLETE_UNDO, "lost-values", p->table,
                             "the statement may drop or overwrite values; they are not archived, so "
                             "neither a rollback nor a failure brings them back");
+    } else if (dr_sql_may_do_nothing(p->job->statement) && !dr_sql_keeps_values(p->job->undo)) {
+        dr_require_decision(p->plan->warnings, DR_LOSS_INCOMPLETE_UNDO, "lost-values", p->table,
+                            "where the statement finds nothing to do, a rollback or a failure "
+                            "would still run the undo, and drop values that were there before; "
+                            "remove IF NOT EXISTS");
     }
     p->to = p->from;
     if (is_manticore(p)) {

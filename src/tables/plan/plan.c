@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/shell.h"
+#include "base/words.h"
 #include "data/consent.h"
 #include "data/decision.h"
 #include "tables/catalog/record.h"
@@ -275,22 +276,26 @@ static json_t *left_behind(struct table_plan_planner *p, uint32_t shard)
                                 : json_object_get(table_plan_seen(p, shard, source), "attached");
 }
 
+/* A grant that may be hidden is only a warning: without it, statements fail and change nothing. */
 static void check_left_behind(struct table_plan_planner *p)
 {
     DR_AUTO(str) struct dr_str list = {};
-    uint32_t shards = 0;
+    uint32_t count = 0;
     for (uint32_t s = 0; s < p->from.shard_count; s++) {
-        const json_t *left = left_behind(p, s);
-        shards += left != nullptr;
-        for (size_t i = 0; shards <= ABOUT_HOLDERS_MAX && i < json_array_size(left); i++) {
-            dr_str_addf(&list, "%s%s of %s", list.len > 0 ? ", " : "",
-                        json_string_value(json_array_get(left, i)), table_plan_shard_name(p, s));
+        DR_JSON_EACH (left, left_behind(p, s)) {
+            const char *what = json_string_value(left);
+            if (dr_starts_with(what, "any grant ")) {
+                dr_warn(p->plan->warnings, DR_WARN_AFFECTS_APPLICATION, "not copied: %s", what);
+            } else if (++count <= ABOUT_HOLDERS_MAX) {
+                dr_str_addf(&list, "%s%s of %s", count > 1 ? ", " : "", what,
+                            table_plan_shard_name(p, s));
+            }
         }
     }
-    if (shards > 0) {
+    if (count > 0) {
         dr_require_decision(p->plan->warnings, DR_LOSS_DATA_AT_RISK, "not-copied", p->table,
                             "the new copies will lack these until you create them again: %s%s",
-                            dr_str_text(&list), shards > ABOUT_HOLDERS_MAX ? ", and more" : "");
+                            dr_str_text(&list), count > ABOUT_HOLDERS_MAX ? ", and more" : "");
     }
 }
 
@@ -462,6 +467,7 @@ static enum dr_code check_effects(struct table_plan_planner *p, struct dr_err *e
     if (!is_refused) {
         return DR_OK;
     }
+    dr_decisions_mark(p->plan->warnings, p->plan->request->json);
     dr_warnings_add_all(p->plan->request->warnings, p->plan->warnings);
     return DR_REFUSE_WITHOUT(
         DR_CONSENT_LISTED, err,

@@ -14,7 +14,7 @@ from table_distribute_site import PATIENT
 from table_steps import YES, kill_at
 from shard_nodes import Server
 from sql_wire import SqlError
-from harness import BLOCKED, NOT_FOUND, REFUSED, ROUTER_ACCEPTED, ask, ask_json, must
+from harness import BLOCKED, NOT_FOUND, REFUSED, ROUTER_ACCEPTED, ask, must
 
 ITEMS = ("CREATE TABLE items (id INT PRIMARY KEY, v INT)", "INSERT INTO items VALUES (1, 1), (2, 2), (3, 3)")
 RESHARD = ("table", "reshard", "items", "--shards", 3, "--grace-period", "0s", *PATIENT, *YES)

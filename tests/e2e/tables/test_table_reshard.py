@@ -162,6 +162,8 @@ def a_dropped_column_needs_a_decision(case):
             "--undo", "ALTER TABLE {shard} ADD COLUMN v TEXT", *YES)
     case.create(2, 1, (1, 2)).fill(50)
     case.drover.must(*drop, wanted=REFUSED, says="--accept lost-values:users")
+    case.drover.must("table", "exec", "users", "--do", "ALTER TABLE {shard} ADD COLUMN IF NOT EXISTS v TEXT",
+                     "--undo", drop[4], *YES, wanted=REFUSED, says="--accept lost-values:users")
     case.check_rows()
     case.drover.must(*drop, "--accept", "lost-values:users")
 
@@ -171,7 +173,8 @@ def what_would_stay_behind_needs_a_decision(case):
     case.nodes.all[0].ask("CREATE VIEW first_users AS SELECT id FROM users_s0")
     try:
         for job in reshard("--shards", 3), case.rebalance_args(add=(2,), remove=(1,)):
-            case.drover.must(*job, wanted=REFUSED, says="--accept not-copied:users*view first_users of users_s0")
+            refusal = case.drover.must(*job, wanted=REFUSED, says="--accept not-copied:users")
+            must("first_users" in refusal, refusal)
             case.drover.must(*job, "--accept", "not-copied:users", "--dry-run")
     finally:
         case.nodes.all[0].ask("DROP VIEW first_users")
