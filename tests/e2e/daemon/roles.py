@@ -422,5 +422,5 @@ def a_statement_brings_no_second_one(folder):
     folder.json("table", "create", "t", "--columns", "id INTEGER PRIMARY KEY", "--shards", "1", "--rf", "1",
                 "--node", "sqlite:n1.db")
     done = folder.run("table", "exec", "t", "--do", "SELECT 1 FROM {shard}; ATTACH 'copy.db' AS c",
-                      "--undo", "SELECT 1 FROM {shard}", "--yes")
+                      "--undo", "SELECT 1 FROM {shard}", "--accept", "lost-values:t", "--yes")
     assert "another statement" in done.stdout + done.stderr and not (folder.path / "copy.db").exists(), done

@@ -21,6 +21,7 @@ static int64_t run_job(struct bed *b, json_t *job)
     struct dr_prepared p;
     enum dr_error_source error_source;
     int64_t op = 0;
+    assert_int_equal(json_object_set_new(job, "accept", json_pack("[s]", "plain-archive")), 0);
     MUST(b, dr_job_prepare(&rules, &context, job, "job", &p, &error_source, &b->err));
     MUST(b, dr_job_store(b->q, &p, &put, &op, nullptr, &error_source, &b->err));
     dr_prepared_fini(&p);
