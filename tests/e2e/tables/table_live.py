@@ -13,7 +13,8 @@ from table_standby import Pair
 from table_steps import ADD_AGE, YES, dead, fails, kill_at, leave_held
 from harness import IS_LONG, REFUSED, ROLLED_BACK, ROUTER_ACCEPTED, must
 
-DROP_AGE = (*ADD_AGE[:3], "--do", ADD_AGE[6], "--undo", ADD_AGE[4], "--on-routers", "first", *YES)
+DROP_AGE = (*ADD_AGE[:3], "--do", ADD_AGE[6], "--undo", ADD_AGE[4], "--on-routers", "first", *YES,
+            "--accept", "lost-values:users")
 FAILOVER = ("table", "node", "failover", Pair.name, *YES)
 
 
@@ -102,7 +103,7 @@ def lose_the_primary(case, apps, gateway, pair):
         case.drover.must(*FAILOVER)
     pair.primary.again()  # and it believes that it is the primary
     code, out = case.drover.run(*FAILOVER, "--url", pair.url(pair.primary, pair.standby))
-    must(code != 0 and "failover NODE --url" in out, f"two primaries were accepted: {out}")
+    must(code != 0 and "failover NODE" in out, f"two primaries were accepted: {out}")
     case.drover.must(*FAILOVER, "--url", case.nodes.all[2].url, wanted=REFUSED, says="node pair: *users_s")
     let_work(case, apps)
     for key in failed - set().union(*(app.acknowledged for app in apps)):

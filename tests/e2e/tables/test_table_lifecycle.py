@@ -400,7 +400,7 @@ def a_move_brings_everything(case):
         case.drover.must(*ADD_AGE[:3], "--do", COMMENT[case.kind] % "people", "--undo", COMMENT[case.kind] % "", *YES)
     ask(old, "CREATE UNIQUE INDEX users_s0_v ON users_s0 (v)", *changes, "CREATE VIEW few AS SELECT id FROM users_s0")
     move = case.rebalance_args("--add", option(new), remove=(1,))
-    case.drover.must(*move, "--dry-run", says="users_s0*view few")
+    case.drover.must(*move, "--dry-run", wanted=REFUSED, says="view few of users_s0")
     before = ask(old, "DROP VIEW few", look)[1:]
     case.drover.must(*move)
     must(ask(new, look) == before, f"{before} became {ask(new, look)}")
