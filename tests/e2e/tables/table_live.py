@@ -142,7 +142,7 @@ def replace_a_front(case, gateway, pair):
         case.drover.must("table", "node", "down", pair.name, *YES)
     case.drover.must("table", "node", "up", pair.name, *YES)
     case.drover.must("table", "node", "down", "f2", *YES)  # so that it misses the next move
-    replace = ("--router", admin_url(gateway, "f3"), "--remove", "f1", "--remove", pair.name)
+    replace = ("--router", admin_url(gateway, "f3"), "--remove", "f1", "--remove", pair.name, *ROUTER_ACCEPTED)
     op = kill_at(case, "fleet.cutover.switched", *case.rebalance_args(*replace))
     must(case.settle(op) == "done", "the move was not resumed")
     case.drover.must("table", "node", "up", "f2", *YES)
