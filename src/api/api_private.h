@@ -255,7 +255,7 @@ DR_MUST enum dr_code dr_api_stop_now(struct dr_call *c, const char *reason, stru
 DR_MUST enum dr_code dr_api_audit(struct dr_call *c, int64_t op_id, char *line, struct dr_err *err);
 
 /* op_details.c: a QUESTION before a start, as clients get it. NULL on a failure. */
-json_t *dr_api_start_question(const json_t *question, const json_t *summary);
+json_t *dr_api_start_question(const json_t *question);
 /* Reads the query's "format"; and sends c->text as a page that can do nothing. */
 DR_MUST enum dr_code dr_call_wants_html(const struct dr_call *c, bool *is_html_out,
                                         struct dr_err *err);

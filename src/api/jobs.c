@@ -327,7 +327,7 @@ static enum dr_code dry_run(struct dr_call *c, struct dr_prepared *p,
     DR_TRY(plan_in_turn(c, p, err));
     DR_TRY(dr_plan_to_json(p->plan, false, &c->reply, err));
     DR_AUTO(json) json_t *question = dr_job_question(p, c->reply);
-    DR_TRY(dr_json_set(c->reply, "question", dr_api_start_question(question, c->reply), err));
+    DR_TRY(dr_json_set(c->reply, "question", dr_api_start_question(question), err));
     if (c->has_rows && json_object_set(c->reply, "examples", dr_plan_examples(p->plan)) == 0) {
         DR_AUTO(free) char *line = dr_asprintf("read a sample of rows of %s", p->plan->target);
         DR_TRY(dr_api_audit(c, 0, line, err));

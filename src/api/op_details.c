@@ -26,7 +26,7 @@ enum dr_code dr_api_op_plan(struct dr_call *c, struct dr_err *err)
     return c->reply == nullptr ? dr_fail_text(err) : DR_OK;
 }
 
-json_t *dr_api_start_question(const json_t *question, const json_t *summary)
+json_t *dr_api_start_question(const json_t *question)
 {
     json_t *shown = dr_question_show(question, "");
     dr_json_put(&shown, "needs_acceptance", json_false()); /* such a job is refused */
@@ -52,7 +52,7 @@ enum dr_code dr_api_op_question(struct dr_call *c, struct dr_err *err)
         DR_TRY(rc);
         DR_TRY(op.is_irreversible ? dr_job_read_stored(q, op.id, &job, err) : DR_OK);
         question = dr_question_of_start(&op, job, summary);
-        c->reply = dr_api_start_question(question, summary);
+        c->reply = dr_api_start_question(question);
     } else {
         question = dr_question_of_rollback(&op, summary, 0);
         c->reply = dr_question_show(question, "");

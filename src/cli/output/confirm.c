@@ -8,7 +8,6 @@
 #include "base/json_build.h"
 #include "cli/invocation/served.h"
 #include "cli/output/output.h"
-#include "engine/job/refusals.h"
 #include "engine/operation/question.h"
 #include "engine/operation/steer.h"
 #include "engine/operation/stored.h"

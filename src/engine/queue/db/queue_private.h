@@ -169,6 +169,7 @@ void dr_q_return_reserve(struct dr_queue *q);
 bool dr_q_find_command(const struct dr_queue *q, int64_t number, char *holder, size_t holder_bytes);
 /* schema.c: the script that turns `version` into the next. */
 const char *dr_q_migration(int64_t version);
+/* new_file.c: the newest schema, in an empty queue.db. Call it in a transaction. */
 DR_MUST enum dr_code dr_q_create_file_schema(struct dr_queue *q, struct dr_err *err);
 /* upgrade.c: converts what SQL cannot, in a queue that had the version `from`. Call it after the
  * scripts, in their transaction. */

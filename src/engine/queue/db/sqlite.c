@@ -2,7 +2,6 @@
 /* The queue in the file DIR/queue.db: opening, migrating, statements and transactions. The
  * passwords of URLs are sealed in every text that is bound, and opened in every one that is read.
  */
-#include <assert.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -15,7 +14,6 @@
 #include "base/fault.h"
 #include "base/file.h"
 #include "base/sealed_url.h"
-#include "base/words.h"
 #include "engine/queue/db/queue_private.h"
 
 /* The last version that kept facts in sentences. */
