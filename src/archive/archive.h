@@ -43,6 +43,7 @@ struct dr_archive_item { /* the archive looks at bytes only */
     /* Certain, or unknown. STAYED: this frame's batch did not delete it, so a rollback skips it. */
     enum dr_archive_outcome outcome;
     enum dr_archive_outcome guess; /* with DR_ARCHIVE_UNKNOWN: what a probe saw later */
+    bool is_erased; /* it was an erased person's, and only its place is left (writer/rewrite.h) */
 };
 
 /* --- reading ---------------------------------------------------------------------------------- */
@@ -54,6 +55,7 @@ struct dr_archive_frame {
     uint64_t deleted;       /* items that are certain to be deleted, */
     uint64_t stayed;        /* and to have stayed; known of a damaged frame too */
     bool has_returned;      /* a probable note follows the certain one: its items were seen again */
+    bool is_rewritten;      /* it may have erased items */
     bool is_damaged;        /* as far as is known: reading may find more */
     enum dr_archive_verdict verdict;
 };

@@ -66,7 +66,7 @@ void archive_record_encode(uint8_t *to, struct archive_record *record)
 
 static bool has_possible_sizes(const struct archive_record *r)
 {
-    if (r->type != ARCHIVE_FRAME) {
+    if (!archive_is_frame(r)) {
         return r->section_bytes + r->payload_bytes <= DR_ARCHIVE_FRAME_BYTES_MAX;
     }
     return r->count > 0 && r->raw_bytes <= DR_ARCHIVE_FRAME_BYTES_MAX &&

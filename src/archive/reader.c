@@ -171,7 +171,12 @@ static enum dr_code take_items(struct dr_archive_reader *r, const struct archive
         return DR_CORRUPT;
     }
     DR_TRY(archive_reserve(&r->items, (size_t)record->count * sizeof(struct dr_archive_item), err));
-    (void)archive_items_decode(data, bytes, items_of(r));
+    struct dr_archive_item *item = items_of(r);
+    (void)archive_items_decode(data, bytes, item);
+    for (uint64_t i = 0; (record->flags & ARCHIVE_REWRITTEN) != 0 && i < record->count; i++) {
+        item[i].is_erased = item[i].key_len == strlen(ARCHIVE_ERASED_KEY) &&
+                            memcmp(item[i].key, ARCHIVE_ERASED_KEY, item[i].key_len) == 0;
+    }
     return DR_OK;
 }
 
@@ -184,7 +189,7 @@ static enum dr_code unpack_frame(struct dr_archive_reader *r, uint64_t n, struct
     const uint8_t *whole = nullptr;
     uint64_t from = 0;
     DR_TRY(load_at(s, frame->offset, &record, &whole, err));
-    if (whole == nullptr || record.type != ARCHIVE_FRAME || record.sequence != n ||
+    if (whole == nullptr || !archive_is_frame(&record) || record.sequence != n ||
         record.count != frame->count || (record.version != 1 && record.owner != s->owner)) {
         return DR_CORRUPT;
     }

@@ -56,16 +56,18 @@ static void extend(struct walk *w, uint64_t frames)
     }
 }
 
+/* A moved frame comes after its notes, so their counts stay. */
 static void take_frame(struct walk *w, uint64_t at, const struct archive_record *record,
                        bool is_damaged)
 {
     extend(w, record->sequence + 1);
-    w->s->entry[record->sequence].section_bytes = (uint32_t)record->section_bytes;
-    w->s->entry[record->sequence].frame =
-        (struct dr_archive_frame){.offset = at,
-                                  .bytes = archive_record_bytes(record),
-                                  .count = record->count,
-                                  .is_damaged = is_damaged};
+    struct archive_entry *e = &w->s->entry[record->sequence];
+    e->section_bytes = (uint32_t)record->section_bytes;
+    e->frame.offset = at;
+    e->frame.bytes = archive_record_bytes(record);
+    e->frame.count = record->count;
+    e->frame.is_rewritten = (record->flags & ARCHIVE_REWRITTEN) != 0;
+    e->frame.is_damaged = is_damaged;
 }
 
 static void count_outcomes(struct dr_archive_frame *frame, const uint8_t *run, uint64_t bytes)
@@ -124,8 +126,10 @@ static void take_record(struct walk *w, uint64_t at, const struct archive_record
     struct archive_segment *s = w->s;
     if (record->type == ARCHIVE_FRAME && record->sequence < s->summary.frames) {
         archive_note_damage(s, at, archive_record_bytes(record)); /* out of order */
-    } else if (record->type == ARCHIVE_FRAME) {
+    } else if (archive_is_frame(record)) {
         take_frame(w, at, record, false);
+    } else if (record->type == ARCHIVE_VACANCY) {
+        take_frame(w, at, record, true); /* until its moved frame is found */
     } else if (record->type == ARCHIVE_OUTCOMES || record->type == ARCHIVE_GUESSES ||
                record->type == ARCHIVE_VERDICT) {
         take_note(w, at, record);

@@ -72,7 +72,7 @@ void archive_seal_record(const struct dr_archive_location *location,
 {
     const size_t section_bytes = (size_t)record->section_bytes;
     const size_t payload_bytes = (size_t)record->payload_bytes;
-    record->flags = ARCHIVE_ENCRYPTED;
+    record->flags |= ARCHIVE_ENCRYPTED;
     record->section_bytes += section_bytes == 0 ? 0 : DR_CIPHER_OVERHEAD_BYTES;
     record->payload_bytes += DR_CIPHER_OVERHEAD_BYTES;
     archive_record_describe(whole, record);
@@ -132,5 +132,6 @@ enum dr_code archive_open_record(struct archive_segment *s, const struct archive
 
 bool archive_has_unknown_flags(const struct archive_segment *s, const struct archive_record *record)
 {
-    return record->flags != (dr_uid_is_encrypted(s->location.op_uid) ? ARCHIVE_ENCRYPTED : 0);
+    return (record->flags & ~ARCHIVE_REWRITTEN) !=
+           (dr_uid_is_encrypted(s->location.op_uid) ? ARCHIVE_ENCRYPTED : 0);
 }

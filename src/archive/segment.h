@@ -19,6 +19,10 @@ constexpr size_t ARCHIVE_HEADER_BYTES_MAX = ARCHIVE_FIXED_BYTES + ARCHIVE_TEXT_B
 constexpr size_t ARCHIVE_RECORD_HEADER_BYTES = 56;
 constexpr size_t ARCHIVE_BOUND_BYTES = 40; /* of that header: all but the checksums */
 constexpr int ARCHIVE_ENCRYPTED = 1;       /* a flag of a record */
+constexpr int ARCHIVE_REWRITTEN = 2;       /* a flag of a frame */
+#define ARCHIVE_ERASED_KEY                                                                         \
+    "\xFF"                                                                                         \
+    "erased" /* of an item in such a frame */
 /* what encryption adds to a record */
 constexpr size_t ARCHIVE_SEALING_BYTES = 2 * DR_CIPHER_OVERHEAD_BYTES;
 constexpr size_t ARCHIVE_OLD_HEADER_BYTES = 40; /* of a frame in format 1 */
@@ -42,7 +46,9 @@ enum archive_type : uint32_t {
     ARCHIVE_OUTCOMES,
     ARCHIVE_GUESSES,
     ARCHIVE_SEAL,
-    ARCHIVE_VERDICT
+    ARCHIVE_VERDICT,
+    ARCHIVE_MOVED_FRAME, /* a rewritten frame that did not fit into its place */
+    ARCHIVE_VACANCY,     /* that place */
 };
 
 struct archive_record {
@@ -53,6 +59,11 @@ struct archive_record {
     uint64_t body_checksum;
     uint64_t checksum; /* in format 1, it is set when the body is checked */
 };
+
+static inline bool archive_is_frame(const struct archive_record *record)
+{
+    return record->type == ARCHIVE_FRAME || record->type == ARCHIVE_MOVED_FRAME;
+}
 
 bool archive_has_file_magic(const uint8_t *from);
 /* Writes a file header around `text`, and returns its length. */

@@ -120,6 +120,62 @@ static enum dr_code stat_object(const struct dr_repository *r, const char *name,
     return rc;
 }
 
+/* ---- overwriting ---- */
+
+struct overwriting {
+    struct remote_request request;
+    struct remote_segment segment;
+    uint64_t from, upto;
+    const uint8_t *data;
+};
+
+static enum dr_code overwrite_piece(const struct overwriting *x, const struct remote_piece *p,
+                                    struct dr_err *err)
+{
+    char key[REMOTE_KEY_BYTES];
+    const struct dr_repository plain = dr_repository_bucket(x->segment.s3);
+    const uint64_t from = x->from > p->from ? x->from : p->from;
+    const uint64_t upto = x->upto < p->end ? x->upto : p->end;
+    const size_t bytes = (size_t)(p->upto - p->from);
+    size_t got = 0;
+    DR_AUTO(free) uint8_t *whole = dr_try_calloc(bytes, 1);
+    if (whole == nullptr) {
+        return dr_fail_nomem(err);
+    }
+    (void)remote_piece_key(x->segment.prefix, p, key);
+    DR_TRY(plain.ops->get(&plain, key, 0, whole, bytes, &got, err));
+    memcpy(whole + (from - p->from), x->data + (from - x->from), (size_t)(upto - from));
+    DR_TRY(plain.ops->put(&plain, key, whole, bytes, err));
+    return dr_s3_remove_older(x->segment.s3, key, err);
+}
+
+static enum dr_code run_overwriting(struct remote_request *r, struct dr_err *err)
+{
+    const struct overwriting *x = (const struct overwriting *)r;
+    for (size_t i = 0; i < x->segment.map.count; i++) {
+        const struct remote_piece *p = &x->segment.map.at[i];
+        if (p->from < x->upto && x->from < p->end && p->from < p->end) {
+            DR_TRY(overwrite_piece(x, p, err));
+        }
+    }
+    return DR_OK;
+}
+
+static enum dr_code overwrite_range(const struct dr_repository *r, const char *name,
+                                    uint64_t offset, const void *data, size_t bytes,
+                                    struct dr_err *err)
+{
+    struct overwriting x = {
+        .request.run = run_overwriting, .from = offset, .upto = offset + bytes, .data = data};
+    enum dr_code rc = remote_segment_find(r, name, &x.segment, err);
+    if (rc == DR_OK) {
+        x.request.s3 = x.segment.s3;
+        rc = remote_run(&x.request, err);
+    }
+    dr_free(x.segment.map.at);
+    return rc;
+}
+
 /* ---- listing and removing ---- */
 
 /* Visits the object, or the segment that begins with it. *count_out is how many objects that is. */
@@ -223,6 +279,7 @@ static const struct dr_repository_ops ops = {.put = put_object,
                                              .list = list_folder,
                                              .remove = remove_name,
                                              .locate = locate,
+                                             .overwrite = overwrite_range,
                                              .open = remote_open,
                                              .append = remote_append,
                                              .resize = remote_resize,

@@ -82,6 +82,28 @@ static enum dr_code get_range(const struct dr_repository *r, const char *name, u
     return rc;
 }
 
+static enum dr_code write_at(int fd, const char *path, uint64_t offset, const void *data,
+                             size_t bytes, struct dr_err *err)
+{
+    if (lseek(fd, (off_t)offset, SEEK_SET) < 0) {
+        return dr_fail_errno(err, errno, "seek in", path);
+    }
+    DR_TRY(dr_file_write_all(fd, path, data, bytes, err));
+    return dr_file_sync(fd, path, err);
+}
+
+static enum dr_code overwrite_range(const struct dr_repository *r, const char *name,
+                                    uint64_t offset, const void *data, size_t bytes,
+                                    struct dr_err *err)
+{
+    char path[PATH_BYTES];
+    int fd = -1;
+    DR_TRY(dr_file_open(locate(r, name, path, sizeof path), O_WRONLY, &fd, err));
+    const enum dr_code rc = write_at(fd, path, offset, data, bytes, err);
+    (void)close(fd);
+    return rc;
+}
+
 static enum dr_code stat_file(const struct dr_repository *r, const char *name, uint64_t *bytes_out,
                               struct dr_err *err)
 {
@@ -253,6 +275,7 @@ struct dr_repository dr_repository_folder(const char *data_dir)
                                                  .remove = remove_name,
                                                  .locate = locate_in_data,
                                                  .space = measure_space,
+                                                 .overwrite = overwrite_range,
                                                  .move = move_folder,
                                                  .open = open_file,
                                                  .append = append_bytes,

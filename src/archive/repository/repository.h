@@ -53,6 +53,10 @@ struct dr_repository_ops {
     /* The rest is NULL where a repository has no limit, or objects cannot grow. */
     enum dr_code (*space)(const struct dr_repository *r, uint64_t *free_bytes_out,
                           struct dr_err *err);
+    /* Replaces bytes inside a segment, and leaves no older copy of them. Durable, but not atomic.
+     */
+    enum dr_code (*overwrite)(const struct dr_repository *r, const char *name, uint64_t offset,
+                              const void *data, size_t bytes, struct dr_err *err);
     /* Gives a folder a name that is not in use. Atomic and durable. */
     enum dr_code (*move)(const struct dr_repository *r, const char *folder, const char *to,
                          struct dr_err *err);

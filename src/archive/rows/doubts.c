@@ -25,8 +25,8 @@ enum rows_disposition rows_disposition_of(const struct dr_rows *r, const struct 
                                           const struct dr_archive_item *item)
 {
     if (r->is_for_undo) {
-        return item->outcome == DR_ARCHIVE_STAYED && !c->contents.is_family ? ROWS_STAYED
-                                                                            : ROWS_DELETED;
+        const bool gives_all = r->gives_stayed || c->contents.is_family;
+        return item->outcome == DR_ARCHIVE_STAYED && !gives_all ? ROWS_STAYED : ROWS_DELETED;
     }
     if (item->outcome == DR_ARCHIVE_DELETED && c->has_returned) {
         return c->contents.is_family ? ROWS_STAYED : ROWS_IN_DOUBT;

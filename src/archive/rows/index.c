@@ -146,6 +146,15 @@ enum dr_code dr_indexer_make(struct dr_indexer *x, uint64_t n, const char *schem
 
 /* ---- reading ---- */
 
+size_t dr_indexer_measure(const uint8_t *sections, size_t bytes)
+{
+    size_t at = 0;
+    while (at + HEAD_BYTES <= bytes && dr_get_le(sections + at, 4) != 0) {
+        at += HEAD_BYTES + (size_t)dr_get_le(sections + at + 4, 4) + CHECKSUM_BYTES;
+    }
+    return at < bytes ? at : bytes;
+}
+
 struct rows_index rows_index_parse(const uint8_t *sections, size_t bytes, uint64_t frame)
 {
     struct rows_index index = {};

@@ -9,6 +9,8 @@ struct dr_indexer;
 struct dr_indexer *dr_indexer_create(void);
 void dr_indexer_destroy(struct dr_indexer *indexer); /* accepts NULL */
 
+/* The length of a frame's sections without the zeros that a rewrite has added. */
+size_t dr_indexer_measure(const uint8_t *sections, size_t bytes);
 /* The sections of frame `n`, borrowed until the next call. None for a schema that is empty or not
  * understood. Fails only when memory is short. */
 DR_MUST enum dr_code dr_indexer_make(struct dr_indexer *indexer, uint64_t n, const char *schema,

@@ -81,7 +81,7 @@ static bool is_countable(const struct rows_cursor *c, const struct dr_archive_fr
         rows += c->run[i].form == nullptr ? 0 : c->run[i].count;
     }
     return frame->deleted + frame->stayed == frame->count && !frame->has_returned &&
-           (c->run_count == 1 || frame->deleted == rows);
+           !frame->is_rewritten && (c->run_count == 1 || frame->deleted == rows);
 }
 
 static void take_runs(struct dr_rows *r, const struct rows_cursor *c)
@@ -362,6 +362,15 @@ enum dr_code dr_rows_open_for_undo(const struct dr_archive_location *location,
     struct dr_archive_object only = *known;
     return open_archive(location, &(struct dr_archive_objects){.at = &only, .count = 1}, true, out,
                         err);
+}
+
+enum dr_code dr_rows_open_for_rewrite(const struct dr_archive_location *location,
+                                      const struct dr_archive_object *known, struct dr_rows **out,
+                                      struct dr_err *err)
+{
+    DR_TRY(dr_rows_open_for_undo(location, known, out, err));
+    (*out)->gives_stayed = true;
+    return DR_OK;
 }
 
 enum dr_code dr_rows_open_items(const char *schema, const struct dr_archive_item *item,

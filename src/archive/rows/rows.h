@@ -99,6 +99,10 @@ bool dr_rows_has_parts(const struct dr_rows *r);
 DR_MUST enum dr_code dr_rows_open_for_undo(const struct dr_archive_location *location,
                                            const struct dr_archive_object *known,
                                            struct dr_rows **out, struct dr_err *err);
+/* The same, and it also gives the items that have stayed: all that the segment's bytes hold. */
+DR_MUST enum dr_code dr_rows_open_for_rewrite(const struct dr_archive_location *location,
+                                              const struct dr_archive_object *known,
+                                              struct dr_rows **out, struct dr_err *err);
 /* Reads items that are in no archive as if they were its only frame. Borrows all arguments. */
 DR_MUST enum dr_code dr_rows_open_items(const char *schema, const struct dr_archive_item *item,
                                         uint64_t count, struct dr_rows **out, struct dr_err *err);
@@ -183,6 +187,12 @@ DR_MUST enum dr_code dr_rows_next(struct dr_rows *r, const struct dr_archived_ro
 const char *dr_rows_missing_key(const struct dr_rows *r);
 /* Appends the row's key as valid UTF-8, in a form that a query takes. Nothing without a key. */
 void dr_rows_add_key(const struct dr_archived_row *row, struct dr_str *out);
+
+/* Appends the archived value of the current SQL row, with what the row now has in these columns. */
+void dr_rows_add_changed_value(struct dr_rows *r, const uint32_t *column, size_t count,
+                               struct dr_str *out);
+/* The frames with the parts of the current item, as far as its rows have been read. */
+void dr_rows_part_frames(const struct dr_rows *r, uint64_t *from_out, uint64_t *upto_out);
 
 /* Why the rows may differ from what was deleted, as far as the reader has seen. */
 struct dr_rows_gaps {

@@ -289,6 +289,7 @@ struct dr_rows {
     struct dr_manifest manifest; /* of the first part that has one */
     struct dr_arena *parts;      /* owns them */
     bool trusts_probes;
+    bool gives_stayed; /* with is_for_undo */
     bool is_for_undo;
     const atomic_bool *is_stop_asked;
     struct dr_rows_sieve sieve; /* zeroed: none */

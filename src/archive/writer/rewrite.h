@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Changes the items of frames in a segment that nobody appends to any more, so that erased people
+ * leave it. Frames, items and notes keep their numbers. Calls block. One thread, and one rewriter
+ * for an operation at a time. */
+#pragma once
+
+#include "archive/archive.h"
+#include "base/mem.h"
+
+struct dr_archive_rewriter;
+
+/* Completes a write that a crash has interrupted. Call it before the archive is read. */
+DR_MUST enum dr_code dr_archive_recover_rewrite(const struct dr_archive_location *location,
+                                                struct dr_err *err);
+
+DR_MUST enum dr_code dr_archive_rewriter_open(const struct dr_archive_location *location,
+                                              const struct dr_archive_known *known,
+                                              struct dr_archive_rewriter **out, struct dr_err *err);
+void dr_archive_rewriter_close(struct dr_archive_rewriter *w); /* accepts NULL */
+DR_DEFINE_AUTO(rewriter, struct dr_archive_rewriter *, dr_archive_rewriter_close)
+const char *dr_archive_rewriter_context(const struct dr_archive_rewriter *w);
+
+/* Gives items other keys and values, or sets `is_erased`. An erased item loses its key, and keeps
+ * the value that the editor leaves. Returns whether it has changed any. */
+typedef bool (*dr_archive_editor)(void *arg, struct dr_archive_item *item, uint64_t count);
+/* Each frame at most once. Durable. DR_CORRUPT if it is damaged, and DR_UNSUPPORTED in format 1. */
+DR_MUST enum dr_code dr_archive_rewrite_frame(struct dr_archive_rewriter *w, uint64_t n,
+                                              dr_archive_editor edit, void *arg,
+                                              struct dr_err *err);
+/* Removes what moved frames have left behind, and renews the seals. Call it even if nothing was
+ * rewritten, since an earlier rewriter may have died. *is_rewritten_out: the segment has such
+ * frames, so its checksum may differ from the manifest's. */
+DR_MUST enum dr_code dr_archive_rewriter_finish(struct dr_archive_rewriter *w,
+                                                bool *is_rewritten_out, struct dr_err *err);
