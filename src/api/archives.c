@@ -8,6 +8,7 @@
 #include "base/json_build.h"
 #include "base/mem.h"
 #include "engine/import/import.h"
+#include "engine/tier/tier.h"
 
 constexpr int ROWS_DEFAULT = 100;
 constexpr size_t ACTION_BYTES = 64;
@@ -277,6 +278,9 @@ enum dr_code dr_api_archives_import(struct dr_call *c, struct dr_err *err)
     request.path = request.path != nullptr ? request.path : request.archive_url;
     DR_TRY(dr_api_begin_plan(c->api, err));
     enum dr_code rc = dr_registry_import(c->api->serve->queue, &request, &c->reply, err);
+    if (rc == DR_OK && !request.is_dry_run) {
+        rc = dr_tier_adopt(c->api->serve->queue, c->who, c->reply, err);
+    }
     dr_api_end_plan(c->api);
     return rc;
 }

@@ -35,7 +35,7 @@
      DR_OPT_FLAG, .key = "reclaim", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_ANY}
 
 #define DR_OPTION_REQUIRE_VERIFIED \
-    {"require-verified", nullptr, "exit with 13 unless the erasure is verified in the stores", \
+    {"require-verified", nullptr, "exit with 13 unless it is verified in the stores (the default)", \
      DR_OPT_FLAG, .key = "require_verified"}
 
 #define DR_OPTIONS_SPEED \

@@ -11,7 +11,9 @@
 #include <string.h>
 #include <strings.h>
 
+#include "archive/tier/names.h"
 #include "base/backoff.h"
+#include "base/json_build.h"
 #include "base/words.h"
 #include "sql/text/dialect.h"
 
@@ -159,21 +161,40 @@ static int find_or_add(json_t *layout, const char *source, const char *type)
     return (int)count;
 }
 
+/* The newest operation that hides a column says how. `mask` is NULL if it is omitted. */
+static void note_hidden(json_t *layout, const char *source, const struct dr_mask *mask,
+                        const struct dr_tier_settings *s, dr_wall_ms at)
+{
+    json_t *hidden = json_object_get(layout, "hidden");
+    const json_t *known = json_object_get(hidden, source);
+    json_t *rule = json_pack("{s:I}", "at", (json_int_t)at);
+    if (mask != nullptr) {
+        dr_json_put(&rule, "mask", json_deep_copy(json_object_get(s->mask_rules, mask->name)));
+    }
+    if (dr_json_get_integer(known, "at") <= at) {
+        (void)json_object_set(hidden, source, rule);
+    }
+    json_decref(rule);
+}
+
 void dr_tier_layout_fit(json_t *layout, const char *engine, const struct dr_sql_shape *shape,
-                        const struct dr_tier_settings *s, int *index_out)
+                        const struct dr_tier_settings *s, dr_wall_ms at, int *index_out)
 {
     for (uint32_t i = 0; i < shape->column_count; i++) {
         char buf[TYPE_BYTES];
         const struct dr_sql_column *c = &shape->column[i];
         const struct dr_mask *mask = dr_tier_mask_of(s, shape->table, c->name);
         const bool becomes_text = mask != nullptr && mask->kind != DR_MASK_NULL;
+        const char *today = dr_tier_name_today(layout, c->name, at);
+        const char *source = today != nullptr ? today : c->name;
         if (mask != nullptr || dr_tier_omits(s, shape->table, c->name)) {
-            (void)json_object_set_new(json_object_get(layout, "hidden"), c->name, json_true());
+            note_hidden(layout, source, dr_tier_omits(s, shape->table, c->name) ? nullptr : mask, s,
+                        at);
         }
         index_out[i] = DR_TIER_OMITTED;
         if (!dr_tier_omits(s, shape->table, c->name)) {
             index_out[i] =
-                find_or_add(layout, c->name, becomes_text ? "string" : type_of(engine, c, buf));
+                find_or_add(layout, source, becomes_text ? "string" : type_of(engine, c, buf));
         }
     }
 }
@@ -228,16 +249,37 @@ static bool has_folder(const json_t *layouts, const char *name)
     return name[0] == '\0';
 }
 
-json_t *dr_tier_layout_find(const json_t *layouts, const struct dr_sql_shape *shape,
+static bool is_named(const json_t *layout, const struct dr_sql_shape *shape)
+{
+    return dr_json_has_text(layout, "schema", shape->schema) &&
+           dr_json_has_text(layout, "table", shape->table);
+}
+
+/* A table may have got a folder of its own before somebody said which older one it continues. */
+static const char *find_folder(const json_t *layouts, const struct dr_sql_shape *shape,
+                               dr_wall_ms at)
+{
+    const char *found = nullptr;
+    DR_JSON_MEMBERS (folder, layout, layouts) {
+        if (dr_tier_was_named(layout, shape, at)) {
+            return folder;
+        }
+        if (is_named(layout, shape) &&
+            (found == nullptr || dr_json_get_length(layout, "was") == 0)) {
+            found = folder;
+        }
+    }
+    return found;
+}
+
+json_t *dr_tier_layout_find(const json_t *layouts, const struct dr_sql_shape *shape, dr_wall_ms at,
                             char **folder_out)
 {
     DR_AUTO(str) struct dr_str name = {};
-    DR_JSON_MEMBERS (folder, layout, layouts) {
-        if (dr_json_has_text(layout, "schema", shape->schema) &&
-            dr_json_has_text(layout, "table", shape->table)) {
-            *folder_out = dr_strdup(folder);
-            return layout;
-        }
+    const char *folder = find_folder(layouts, shape, at);
+    if (folder != nullptr) {
+        *folder_out = dr_strdup(folder);
+        return json_object_get(layouts, folder);
     }
     add_safe_name(shape->table, &name);
     if (has_folder(layouts, dr_str_text(&name))) {

@@ -2,13 +2,13 @@
 /* How the files of one table look. A layout is JSON, which the state keeps:
  *
  *   {"schema", "table", "by": UNIT, "key": the name in Hive's paths, "time": COLUMN or absent,
- *    "keep": AGE or absent, "keep_op": the last operation that named it, "keep_since": when it
- * changed, "root": the folder of the table that it was last a child of,
- *    "hidden": {COLUMN: true} that was ever masked or omitted,
+ *    "keep": AGE or absent, "keep_since": when it changed,
+ *    "root": the folder of the table that it was last a child of,
+ *    "hidden": {COLUMN: {"mask": as in a job, or absent if it is omitted}; true in version 0.6.0},
  *    "columns": [{"name", "source": its name in the table, "type"}]}
  *
  * Columns are only appended, and never change, so a file has the first so many. After them it has
- * DR_TIER_RAW_COLUMN. Pure. */
+ * DR_TIER_RAW_COLUMN. names.h has the members that follow renames. Pure. */
 #pragma once
 
 #include "archive/parquet/parquet.h"
@@ -23,13 +23,13 @@ json_t *dr_tier_layout_create(const struct dr_sql_shape *shape, const struct dr_
 void dr_tier_layout_set_keep(json_t *layout, const char *keep, dr_wall_ms now);
 enum dr_tier_unit dr_tier_layout_unit(const json_t *layout);
 /* The table's layout among {FOLDER: layout}, or NULL. Sets *folder_out in any case: for a new
- * table to a name that is free. Free it. */
-json_t *dr_tier_layout_find(const json_t *layouts, const struct dr_sql_shape *shape,
+ * table to a name that is free. Free it. `at` is when the table had the shape. */
+json_t *dr_tier_layout_find(const json_t *layouts, const struct dr_sql_shape *shape, dr_wall_ms at,
                             char **folder_out);
 /* Appends the columns that the layout lacks, or has only with another type. Gives each column of
  * the shape its index in the layout, or DR_TIER_OMITTED. */
 void dr_tier_layout_fit(json_t *layout, const char *engine, const struct dr_sql_shape *shape,
-                        const struct dr_tier_settings *s, int *index_out);
+                        const struct dr_tier_settings *s, dr_wall_ms at, int *index_out);
 struct parquet_type dr_tier_parse_type(const char *name);
 /* The index of the column with this name in the shape, or -1. `name` may be NULL. */
 int dr_tier_find_column(const struct dr_sql_shape *shape, const char *name);

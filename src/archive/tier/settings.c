@@ -124,14 +124,14 @@ enum dr_code dr_tier_read_settings(struct dr_jr *jr, struct dr_arena *a,
 {
     char place[DR_TIER_PLACE_BYTES];
     struct dr_tier_settings s = {};
-    const json_t *masks = nullptr;
+
     *out = nullptr;
     s.place = read_text(jr, "tier_to", a);
     s.by = read_text(jr, "tier_by", a);
     s.column = read_text(jr, "tier_column", a);
     s.keep = read_text(jr, "tier_keep", a);
     (void)dr_jr_array(jr, "tier_omit", false, OMITTED_MAX, &s.omitted);
-    (void)dr_jr_object(jr, "tier_mask", false, &masks);
+    (void)dr_jr_object(jr, "tier_mask", false, &s.mask_rules);
     DR_TRY(jr->rc);
     if (s.place == nullptr) {
         return refuse_without_place(jr, err);
@@ -141,9 +141,9 @@ enum dr_code dr_tier_read_settings(struct dr_jr *jr, struct dr_arena *a,
         return DR_INPUT;
     }
     s.place = dr_arena_strdup(a, place);
-    if (masks != nullptr) {
-        DR_TRY(
-            dr_masks_parse(masks, dr_arena_printf(a, "%s.tier_mask", jr->path), a, &s.masks, err));
+    if (s.mask_rules != nullptr) {
+        DR_TRY(dr_masks_parse(s.mask_rules, dr_arena_printf(a, "%s.tier_mask", jr->path), a,
+                              &s.masks, err));
     }
     DR_TRY(check_values(&s, jr->path, err));
     *out = dr_arena_memdup(a, &s, sizeof s);

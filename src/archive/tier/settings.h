@@ -16,6 +16,7 @@ struct dr_tier_settings {
     const char *keep;      /* NULL: as before */
     const json_t *omitted; /* a list of names, or NULL; borrowed */
     struct dr_masks masks;
+    const json_t *mask_rules; /* the same as the job has them, or NULL; borrowed */
 };
 
 /* Checks a bucket's URL or an absolute path, and gives it one spelling. */

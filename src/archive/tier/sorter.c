@@ -75,7 +75,7 @@ struct dr_tier_sorter *dr_tier_sorter_create(const struct dr_tier_table *table, 
         struct table_state *t = &s->state[i];
         dr_cells_init(&t->cells, table[i].archived);
         t->unit = dr_tier_layout_unit(table[i].layout);
-        t->time_at = dr_tier_find_column(shape, dr_json_get_text(table[i].layout, "time"));
+        t->time_at = table[i].time_at;
         t->waits = t->time_at < 0 && !table[i].archived->is_root;
         for (uint32_t k = 0; k < shape->column_count; k++) {
             t->has_masks |= table[i].mask[k] != nullptr || table[i].index[k] == DR_TIER_OMITTED;

@@ -12,6 +12,7 @@ struct dr_tier_table {
     const char *folder;
     const json_t *layout;
     const int *index;            /* from dr_tier_layout_fit */
+    int time_at;                 /* the archived column with the time, or -1 */
     const struct dr_mask **mask; /* for each archived column; NULL where it has none */
 };
 

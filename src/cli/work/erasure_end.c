@@ -85,7 +85,7 @@ void dr_cli_conclude_erasure(struct dr_cli *c, int64_t op_id, int *exit_out)
     DR_AUTO(json) json_t *verdict = dr_certificate_verdict(c->queue, op_id);
     const bool is_unsettled = dr_erasure_is_unsettled(c->queue, &e);
     const bool is_doubted = json_is_false(json_object_get(verdict, "verified"));
-    if (is_doubted) {
+    if (is_doubted || dr_json_get_count(verdict, "people_missing") > 0) {
         dr_certificate_print_verdict(verdict, &text);
         dr_cli_write(dr_str_text(&text), stderr);
     }

@@ -375,10 +375,11 @@ static void print_list(const char *name, json_t *list, struct dr_str *out)
 json_t *dr_certificate_verdict(struct dr_queue *q, int64_t op_id)
 {
     static const char *const keys[] = {
-        "verified",        "result",     "still_found",     "not_searched",
-        "partly_searched", "refused",    "outside",         "stores_verified",
-        "stores_result",   "unreviewed", "not_found_again", "open_links",
-        "settled_by",      "settled_at", "settled_note",    "tier_files"};
+        "verified",          "result",        "still_found",     "not_searched",
+        "partly_searched",   "refused",       "outside",         "stores_verified",
+        "stores_result",     "unreviewed",    "not_found_again", "open_links",
+        "settled_by",        "settled_at",    "settled_note",    "tier_files",
+        "unerased_archives", "people_missing"};
     struct dr_err ignored = {};
     json_t *facts = nullptr, *verdict = nullptr;
     if (dr_certificate_read(q, op_id, &facts, &ignored) == DR_OK &&

@@ -297,6 +297,28 @@ enum dr_code dr_registry_record_certificate(struct dr_queue *q, const struct dr_
     return rc;
 }
 
+static enum dr_code record_rewrite(struct dr_queue *q, const struct dr_op *op,
+                                   const struct dr_archive_objects *segments, struct dr_err *err)
+{
+    DR_AUTO(inventory) struct dr_inventory v = {};
+    DR_TRY(dr_inventory_take(q, op, &v, err));
+    for (size_t i = 0; i < v.expected.count; i++) {
+        struct dr_archive_object *object = &v.expected.at[i];
+        object->has_checksum &= dr_archive_objects_find(segments, object->id) == nullptr;
+    }
+    return write_manifest(q, op, &v, err);
+}
+
+enum dr_code dr_registry_record_rewrite(struct dr_queue *q, const struct dr_op *op,
+                                        const struct dr_archive_objects *segments,
+                                        struct dr_err *err)
+{
+    registry_lock();
+    const enum dr_code rc = record_rewrite(q, op, segments, err);
+    registry_unlock();
+    return rc;
+}
+
 enum dr_code dr_registry_repair(struct dr_queue *q, int64_t op_id, struct dr_err *err)
 {
     registry_lock();

@@ -7,6 +7,8 @@
 #include "engine/queue/queue.h"
 #include "obs/log.h"
 
+struct dr_archive_objects;
+
 constexpr size_t DR_REGISTRY_FREE_BYTES_MIN = 16 * 1024 * 1024; /* with less, all work waits */
 
 struct dr_repository dr_registry_repository(const struct dr_queue *q); /* of the data folder */
@@ -32,6 +34,10 @@ DR_MUST enum dr_code dr_registry_record(struct dr_queue *q, struct dr_err *err);
 /* Call after a certificate has changed: a manifest in a bucket has a copy of it. */
 DR_MUST enum dr_code dr_registry_record_certificate(struct dr_queue *q, const struct dr_op *op,
                                                     struct dr_err *err);
+/* Call after these segments were rewritten, which has changed their checksums. */
+DR_MUST enum dr_code dr_registry_record_rewrite(struct dr_queue *q, const struct dr_op *op,
+                                                const struct dr_archive_objects *segments,
+                                                struct dr_err *err);
 /* Writes a manifest again that is missing or damaged. */
 DR_MUST enum dr_code dr_registry_repair(struct dr_queue *q, int64_t op_id, struct dr_err *err);
 

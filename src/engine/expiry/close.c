@@ -175,17 +175,24 @@ static enum dr_code date_certificate(struct dr_queue *q, int64_t op_id, struct d
     return rc;
 }
 
+/* From here on no rollback is possible. */
+static enum dr_code begin_closing(struct dr_queue *q, const struct dr_erasure *e, const char *by,
+                                  struct dr_err *err)
+{
+    DR_TRY(each_of_family(q, e->op_id, guard_expiry, nullptr, err));
+    if (e->is_closing) {
+        return DR_OK;
+    }
+    DR_TRY(erasure_trace_now(q, err)); /* needs the erasure's own archives */
+    dr_history_summarize(q, e->op_id);
+    const enum dr_code rc = dr_queue_begin_closing(q, e->op_id, by, err);
+    dr_registry_write_generation(q);
+    return rc;
+}
+
 static enum dr_code destroy_family(struct dr_queue *q, const struct dr_erasure *e,
                                    struct removal *r, struct dr_err *err)
 {
-    DR_TRY(each_of_family(q, e->op_id, guard_expiry, nullptr, err));
-    if (!e->is_closing) {
-        DR_TRY(erasure_trace_now(q, err)); /* needs the erasure's own archives */
-        dr_history_summarize(q, e->op_id);
-        const enum dr_code rc = dr_queue_begin_closing(q, e->op_id, r->by, err);
-        dr_registry_write_generation(q);
-        DR_TRY(rc);
-    }
     dr_fault_point("erasure.closing");
     struct dr_err failure = {};
     const enum dr_code called = dr_erasure_call_parties(q, e->op_id, r->sweep_at, &failure);
@@ -213,6 +220,7 @@ enum dr_code dr_erasure_give_up(struct dr_queue *q, int64_t op_id, const char *b
                        op_id, op_id);
     }
     DR_TRY(dr_queue_erasure(q, op_id, &e, err));
+    DR_TRY(begin_closing(q, &e, by, err));
     const enum dr_code rc = destroy_family(q, &e, &r, err);
     *bytes_out = r.bytes;
     return rc == DR_OK ? dr_queue_end_closing(q, op_id, err) : rc;
@@ -264,24 +272,43 @@ static enum dr_code give_up_attempt(void *arg, const struct dr_erasure *e, struc
     return DR_OK;
 }
 
-static enum dr_code destroy_all(struct dr_queue *q, const struct dr_erasure *e, struct removal *r,
-                                struct dr_err *err)
+static enum dr_code end_undo_period(struct dr_queue *q, const struct dr_erasure *e, const char *by,
+                                    struct dr_err *err)
 {
-    DR_AUTO(tombstones) struct tombstones *tombstones = nullptr;
     DR_TRY(dr_erasure_check_final(q, e, err));
     DR_TRY(erasure_is_done(e) && !e->is_closing ? dr_tier_guard_erasure(q, e, err) : DR_OK);
     DR_TRY(erasure_is_done(e) ? dr_outside_recover(q, e->op_id, err) : DR_OK);
     DR_TRY(erasure_keep_verdict(q, e, err));
+    return begin_closing(q, e, by, err);
+}
+
+/* An archive that has only these people goes whole, which is why that comes before the rewriting.
+ */
+static enum dr_code erase_older_copies(struct dr_queue *q, const struct dr_erasure *e,
+                                       struct tombstones *tombstones, const char *by,
+                                       struct dr_err *err)
+{
+    DR_TRY(dr_tier_erase(q, e, err));
+    DR_TRY(erasure_expire_emptied(q, tombstones, by, err));
+    return erasure_scrub_archives(q, false, err);
+}
+
+static enum dr_code destroy_all(struct dr_queue *q, const struct dr_erasure *e, struct removal *r,
+                                struct dr_err *err)
+{
+    DR_AUTO(tombstones) struct tombstones *tombstones = nullptr;
+    DR_TRY(end_undo_period(q, e, r->by, err));
     DR_TRY(destroy_family(q, e, r, err));
-    DR_TRY(erasure_is_done(e) ? dr_tier_erase(q, e, err) : DR_OK);
+    if (erasure_is_done(e)) {
+        DR_TRY(tombstones_add(q, e, false, &tombstones, err));
+        DR_TRY(erase_older_copies(q, e, tombstones, r->by, err));
+    }
     if (r->kept_op != 0) {
         return DR_OK;
     }
     if (erasure_is_done(e)) {
-        DR_TRY(tombstones_add(q, e, false, &tombstones, err));
         struct succession s = {.queue = q, .by = r->by, .tombstones = tombstones};
         DR_TRY(dr_queue_each_erasure(q, INT64_MAX, give_up_attempt, &s, err));
-        DR_TRY(erasure_expire_emptied(q, tombstones, r->by, err));
     }
     return date_certificate(q, e->op_id, err);
 }
@@ -327,6 +354,26 @@ struct sweep {
     const struct dr_expiry *expiry;
 };
 
+static bool is_due(const struct dr_erasure *e, const struct dr_expiry *x)
+{
+    const bool may_clock_be_wrong =
+        x->is_automatic && x->now - e->final_at > DR_REGISTRY_OVERDUE_MS_MAX;
+    return e->state != DR_ERASURE_OPEN && e->final_at <= x->now && e->op_id != x->spared_op &&
+           !may_clock_be_wrong;
+}
+
+/* All that are due begin to close first, so that older archives and cold tiers are read once for
+ * all of them. sweep_erasure meets and reports any failure. */
+static enum dr_code begin_if_due(void *arg, const struct dr_erasure *e, struct dr_err *err)
+{
+    const struct sweep *s = arg;
+    if (erasure_is_done(e) && !e->is_closing && is_due(e, s->expiry) &&
+        !dr_erasure_is_open(s->queue, e)) {
+        (void)end_undo_period(s->queue, e, s->expiry->by, &(struct dr_err){});
+    }
+    return DR_OK;
+}
+
 static enum dr_code sweep_erasure(void *arg, const struct dr_erasure *e, struct dr_err *err)
 {
     const struct sweep *s = arg;
@@ -334,9 +381,6 @@ static enum dr_code sweep_erasure(void *arg, const struct dr_erasure *e, struct 
     struct removal r = {.by = x->by, .sweep_at = x->is_automatic ? x->now : 0};
     struct dr_err failure = {};
     struct dr_op op;
-    const bool is_due = e->state != DR_ERASURE_OPEN && e->final_at <= x->now &&
-                        e->op_id != x->spared_op &&
-                        !(x->is_automatic && x->now - e->final_at > DR_REGISTRY_OVERDUE_MS_MAX);
     if (e->is_closed) {
         return DR_OK;
     }
@@ -344,7 +388,7 @@ static enum dr_code sweep_erasure(void *arg, const struct dr_erasure *e, struct 
     if (e->state == DR_ERASURE_OPEN) {
         expiry_tell_kept(x, &op, "unfinished", "the erasure is not done; drover explain says why");
     }
-    if (!is_due && !e->is_closing) { /* only early parties are due */
+    if (!is_due(e, x) && !e->is_closing) { /* only early parties are due */
         if (x->is_dry_run ||
             dr_erasure_call_parties(s->queue, e->op_id, r.sweep_at, &failure) == DR_OK) {
             return DR_OK;
@@ -367,5 +411,17 @@ static enum dr_code sweep_erasure(void *arg, const struct dr_erasure *e, struct 
 enum dr_code dr_erasure_close_due(struct dr_queue *q, const struct dr_expiry *expiry,
                                   struct dr_err *err)
 {
-    return dr_queue_each_erasure(q, INT64_MAX, sweep_erasure, &(struct sweep){q, expiry}, err);
+    struct sweep s = {q, expiry};
+    struct dr_err failure = {};
+    if (expiry->is_dry_run) {
+        return dr_queue_each_erasure(q, INT64_MAX, sweep_erasure, &s, err);
+    }
+    DR_TRY(dr_queue_each_erasure(q, INT64_MAX, begin_if_due, &s, err));
+    DR_TRY(dr_queue_each_erasure(q, INT64_MAX, sweep_erasure, &s, err));
+    /* For the archives that were held or in use when an erasure became final. */
+    const enum dr_code rc = erasure_scrub_archives(q, expiry->is_automatic, &failure);
+    if (rc != DR_OK && rc != DR_BUSY && expiry->tell_tier != nullptr) {
+        expiry->tell_tier(expiry->arg, &failure);
+    }
+    return DR_OK;
 }

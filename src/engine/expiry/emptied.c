@@ -61,7 +61,7 @@ static bool has_only_theirs(const struct search *s, const struct dr_op *op)
     }
     const struct dr_rows_gaps gaps = rc == DR_OK ? dr_rows_gaps(rows) : (struct dr_rows_gaps){};
     dr_rows_close(rows);
-    return rc == DR_OK && is_theirs && count == op->items_done &&
+    return rc == DR_OK && is_theirs && count > 0 && count + gaps.left_out == op->items_done &&
            gaps.damaged_frames + gaps.damaged_items == 0;
 }
 

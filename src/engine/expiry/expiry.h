@@ -30,7 +30,8 @@ struct dr_expiry {
     /* Called for an archive that stays although its date has passed; may be NULL. `cause` is a
      * stable word, and `why` is for people. */
     void (*tell_kept)(void *arg, const struct dr_op *op, const char *cause, const char *why);
-    /* Called for a cold tier whose upkeep has failed; may be NULL. Health reports it too. */
+    /* Called if the upkeep of a cold tier or the rewriting of an archive has failed; may be NULL.
+     */
     void (*tell_tier)(void *arg, const struct dr_err *failure);
     void *arg;
 };

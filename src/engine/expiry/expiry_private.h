@@ -36,3 +36,11 @@ enum dr_code erasure_guard_parties(struct dr_queue *q, const struct dr_erasure *
 bool erasure_has_late_party(struct dr_queue *q, const struct dr_erasure *e);
 /* Both lists of dr_erasure_task_list, by their names. Release it. */
 json_t *erasure_task_lists(struct dr_queue *q, const struct dr_erasure *e);
+
+/* ---- scrub.c ---- */
+
+/* Takes finally erased people out of the older archives. One that a legal hold keeps, or that is in
+ * use, is left for a later call. If one cannot be rewritten, the erasures that are becoming final
+ * are not verified. Returns a failure that may pass. */
+DR_MUST enum dr_code erasure_scrub_archives(struct dr_queue *q, bool is_impatient,
+                                            struct dr_err *err);

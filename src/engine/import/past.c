@@ -126,7 +126,8 @@ static const char *keep_text(struct import_past *p, const json_t *j)
     return text == nullptr ? nullptr : dr_arena_strdup(p->arena, text);
 }
 
-/* The record of its files was in the lost state. An erasure must still know that they exist. */
+/* The record of its files was in the lost state. An erasure must know that they exist, even if
+ * dr_tier_adopt cannot find them. */
 static void take_tier(struct import_past *p, const struct dr_request *r)
 {
     DR_AUTO(json)
@@ -136,10 +137,6 @@ static void take_tier(struct import_past *p, const struct dr_request *r)
     const struct dr_tier_put tier = {dr_arena_strdup(p->arena, r->tier->place),
                                      .facts = dr_or_empty(keep_text(p, facts))};
     p->op.put.tier = dr_arena_memdup(p->arena, &tier, sizeof tier);
-    import_past_warn(p, "tier",
-                     "its rows are also in the cold tier %s, where no rollback or erasure of this "
-                     "state will reach them",
-                     tier.place);
 }
 
 static enum dr_code take_request(struct import_past *p, struct dr_request *r, struct dr_err *err)

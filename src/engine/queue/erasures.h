@@ -34,7 +34,7 @@ struct dr_erasure {
     bool is_closing;     /* no rollback is possible any more */
     bool is_closed;      /* and its keys are destroyed */
     bool is_traced;      /* its hashes include what only older archives knew */
-    bool must_verify;    /* its job has "require_verified" */
+    bool must_verify;    /* its command fails unless it is verified */
     enum dr_erasure_verdict verdict;
     int64_t covered_by; /* a later erasure of its people that is done and verified, or 0 */
 };
@@ -122,6 +122,12 @@ DR_MUST enum dr_code dr_queue_note_left_out(struct dr_queue *q, int64_t op_id, i
  * final erasure, and was not redacted since; or 0. */
 DR_MUST enum dr_code dr_queue_next_to_redact(struct dr_queue *q, int64_t after, int64_t *op_id_out,
                                              struct dr_err *err);
+/* The first operation above `after` that has ended, keeps an archive that is older than a final
+ * erasure, and was not scrubbed for `erasures` (see dr_queue_tier_erasures); or 0. */
+DR_MUST enum dr_code dr_queue_next_to_scrub(struct dr_queue *q, int64_t after, int64_t erasures,
+                                            int64_t *op_id_out, struct dr_err *err);
+DR_MUST enum dr_code dr_queue_note_scrubbed(struct dr_queue *q, int64_t op_id, int64_t erasures,
+                                            struct dr_err *err);
 /* Gives `take` the operation's texts that may quote a value. It must not use the queue. */
 DR_MUST enum dr_code dr_queue_quoting_texts(struct dr_queue *q, int64_t op_id,
                                             void (*take)(void *arg, const char *text), void *arg,

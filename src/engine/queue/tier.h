@@ -36,6 +36,9 @@ void dr_tier_op_fini(struct dr_tier_op *op);
  */
 DR_MUST enum dr_code dr_queue_next_tier_op(struct dr_queue *q, int64_t after, bool is_only_stale,
                                            int64_t *op_id_out, struct dr_err *err);
+/* Makes an imported purge an ordinary one, once the record has all its files. */
+DR_MUST enum dr_code dr_queue_tier_adopt(struct dr_queue *q, int64_t op_id, const json_t *facts,
+                                         struct dr_err *err);
 /* A number that changes when an erasure becomes final. */
 DR_MUST enum dr_code dr_queue_tier_erasures(struct dr_queue *q, int64_t *out, struct dr_err *err);
 /* Records that the files match the archive as of `seen`. */
@@ -99,6 +102,8 @@ DR_MUST enum dr_code dr_queue_tier_leftovers(struct dr_queue *q, const char *pla
 
 /* ---- changing a place: these fail with DR_BUSY unless the caller still has its lock ---- */
 
+#define DR_LOCK_OF_REWRITES "the archives" /* not a place; whoever rewrites archives locks it */
+
 struct dr_tier_lock {
     const char *place;
     char holder[2 * DR_NAME_BYTES]; /* "" at first */
@@ -124,6 +129,9 @@ DR_MUST enum dr_code dr_queue_tier_begin_swap(struct dr_queue *q, const struct d
 /* Makes the added files live, and the removed ones leftovers. */
 DR_MUST enum dr_code dr_queue_tier_commit_swap(struct dr_queue *q, const struct dr_tier_lock *lock,
                                                const struct dr_tier_swap *swap, struct dr_err *err);
+/* Records files that exist already as live, with their parts. May be repeated. */
+DR_MUST enum dr_code dr_queue_tier_add_files(struct dr_queue *q, const struct dr_tier_lock *lock,
+                                             const struct dr_tier_files *files, struct dr_err *err);
 /* Records that all leftovers are removed. */
 DR_MUST enum dr_code dr_queue_tier_forget_leftovers(struct dr_queue *q,
                                                     const struct dr_tier_lock *lock,

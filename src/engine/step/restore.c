@@ -222,7 +222,7 @@ static bool is_chosen(const struct dr_step_run *run, uint64_t n, uint64_t item)
  * would have come back. Reports that number. */
 static enum dr_code find_left_out(struct dr_step_run *run, struct dr_err *err)
 {
-    DR_TRY(dr_erasure_find_left_out(run->env, run->lease, &run->left_out, err));
+    DR_TRY(dr_erasure_find_left_out(run->env, run->lease, run->reader, &run->left_out, err));
     for (size_t k = 0; k < run->left_out.frame_count; k++) {
         const struct dr_chosen_frame *f = &run->left_out.frame[k];
         const uint64_t items = dr_archive_frame_at(run->reader, f->number).count;

@@ -161,7 +161,8 @@ static enum dr_code erase_in_op(void *arg, const struct dr_tier_op *tier, const 
     DR_TRY(search_op(s, tier, op, &files, err));
     DR_TRY(dr_queue_tier_erasures(s->queue, &erasures, err));
     const bool is_stale = tier->changes > 0 && s->tombstones->nearby != nullptr;
-    if (op_id == 0 || tier->erasures == erasures || (files.count == 0 && !is_stale)) {
+    if (op_id == 0 || tier->is_imported || tier->erasures == erasures ||
+        (files.count == 0 && !is_stale)) {
         return DR_OK;
     }
     const enum dr_code rc = tier_work_in(&w, tier->place, sync_op, &op_id, err);
@@ -191,34 +192,14 @@ static enum dr_code remove_leftovers(const struct search *s, struct dr_err *err)
     return DR_OK;
 }
 
-static bool doubt_certificate(void *files, json_t *facts)
-{
-    (void)json_object_del(facts, "stores_verified");
-    (void)json_object_del(facts, "stores_result");
-    int bad = json_object_set_new(facts, "verified", json_false());
-    bad |= json_object_set_new(facts, "result", json_string(DR_TIER_DOUBT));
-    if (json_object_get(facts, "tier_files") == nullptr) {
-        bad |= json_object_set_new(facts, "tier_files", json_array());
-    }
-    json_t *named = json_object_get(facts, "tier_files");
-    DR_JSON_EACH (file, files) {
-        size_t i = 0;
-        while (i < json_array_size(named) && !json_equal(json_array_get(named, i), file)) {
-            i++;
-        }
-        bad |= i == json_array_size(named) ? json_array_append(named, file) : 0;
-    }
-    return bad == 0;
-}
-
 enum dr_code dr_tier_erase(struct dr_queue *q, const struct dr_erasure *e, struct dr_err *err)
 {
     DR_AUTO(search) struct search s = {.queue = q, .erasure = e, .found = json_array()};
     DR_TRY(tier_each_op(q, nullptr, erase_in_op, &s, err));
     DR_AUTO(json) json_t *unerased = take_found(&s);
     if (json_array_size(unerased) > 0) {
-        DR_TRY(dr_queue_judge_erasure(q, e->op_id, false, err));
-        DR_TRY(dr_certificate_edit(q, e->op_id, doubt_certificate, unerased, err));
+        DR_TRY(dr_erasure_doubt(
+            q, e, &(struct dr_erasure_doubt){"tier_files", unerased, DR_TIER_DOUBT}, err));
     }
     return remove_leftovers(&s, err);
 }

@@ -48,9 +48,11 @@ static enum dr_code check_row(struct inquiry *n, const struct dr_archived_row *r
 static enum dr_code find_held_row(struct inquiry *n, const struct dr_erasure *e, bool *is_held_out,
                                   struct dr_err *err)
 {
+    const struct dr_sieve_scope before = {.is_only_final = true};
+    const struct dr_sieve_scope after = {.is_only_final = true, .due_id = e->id};
     const struct dr_archived_row *row = nullptr;
-    DR_TRY(dr_erasure_find_final(n->queue, n->op, 0, &n->before, err));
-    DR_TRY(dr_erasure_find_final(n->queue, n->op, e->id, &n->after, err));
+    DR_TRY(dr_erasure_open_sieve(n->queue, n->op, before, &n->before, err));
+    DR_TRY(dr_erasure_open_sieve(n->queue, n->op, after, &n->after, err));
     DR_TRY(dr_archive_view_open_whole(n->queue, n->op, &n->rows, err));
     DR_TRY(dr_rows_next(n->rows, &row, err));
     while (row != nullptr && !*is_held_out) {

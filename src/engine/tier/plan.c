@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Checks a purge's tier before any row goes, and tells the plan what its files will be. Runs on the
- * planner's thread, and changes no record but for a longer age. */
+ * planner's thread, and changes no record but for names and ages (inherit.c). */
 #include <ctype.h>
 #include <inttypes.h>
 #include <string.h>
 #include <strings.h>
 
+#include "archive/tier/names.h"
 #include "base/json_build.h"
 #include "base/words.h"
 #include "data/age.h"
@@ -16,24 +17,16 @@
 #include "engine/operation/mask_key.h"
 #include "engine/plan/builder.h"
 #include "engine/request/reloaded.h"
-#include "engine/tier/tier_private.h"
+#include "engine/tier/plan_private.h"
 #include "obs/log.h"
 #include "sql/db/sqldb.h"
 
-struct planner {
-    struct dr_queue *queue; /* may be NULL */
-    struct dr_plan *plan;
-    const struct dr_tier_settings *settings;
-    json_t *layouts;
-    const char *time; /* the column that gives the periods, or NULL */
-    const char *root_folder, *by;
-    const char *keep;      /* as it will be */
-    struct dr_set matched; /* the omitted and masked names that some table has */
-};
-
 static void dr_auto_planner(struct planner *g)
 {
+    json_decref(g->keys);
     json_decref(g->layouts);
+    json_decref(g->followed);
+    json_decref(g->aged);
     dr_set_fini(&g->matched);
 }
 
@@ -86,6 +79,7 @@ static enum dr_code check_place(const struct planner *g, struct dr_err *err)
     DR_AUTO(tier_place) struct dr_tier_place *place = nullptr;
     DR_TRY(dr_tier_place_open(g->settings->place, &place, err));
     DR_TRY(dr_tier_place_probe(place, err));
+    DR_TRY(tier_check_owner(g->queue, place, &(bool){false}, err));
     return g->queue == nullptr ? DR_OK : tier_check_presence(g->queue, place, err);
 }
 
@@ -239,42 +233,6 @@ static enum dr_code check_names(const struct planner *g, struct dr_err *err)
     return DR_OK;
 }
 
-static bool is_hidden(const struct dr_tier_settings *s, const char *table, const char *column)
-{
-    return dr_tier_omits(s, table, column) || dr_tier_mask_of(s, table, column) != nullptr;
-}
-
-/* The name of a hidden column that is gone, although the job still asks for it; or NULL. Another
- * table may have that name too, so check_names does not notice. */
-static const char *find_lost_name(const struct planner *g, const struct dr_sql_shape *shape,
-                                  const json_t *layout)
-{
-    DR_JSON_MEMBERS (name, flag, json_object_get(layout, "hidden")) {
-        if (dr_tier_find_column(shape, name) < 0 && is_hidden(g->settings, shape->table, name)) {
-            return name;
-        }
-    }
-    return nullptr;
-}
-
-static enum dr_code check_renames(const struct planner *g, const struct dr_sql_shape *shape,
-                                  const json_t *layout, const int *index, size_t known,
-                                  struct dr_err *err)
-{
-    const char *lost = find_lost_name(g, shape, layout);
-    for (uint32_t i = 0; lost != nullptr && i < shape->column_count; i++) {
-        const char *name = shape->column[i].name;
-        if (index[i] >= (int)known && !is_hidden(g->settings, shape->table, name)) {
-            return dr_fail(err, DR_REFUSED,
-                           "%s has lost the hidden column %s, and its new column %s would be "
-                           "readable in the cold tier. Mask or omit that too, or name the hidden "
-                           "columns with their tables, as TABLE.%s",
-                           shape->table, lost, name, lost);
-        }
-    }
-    return DR_OK;
-}
-
 static void tell_new_columns(const struct planner *g, const char *folder, const json_t *layout,
                              size_t known)
 {
@@ -294,13 +252,27 @@ static void tell_new_columns(const struct planner *g, const char *folder, const 
                     folder, dr_json_get_string(c, "source"), dr_json_get_string(c, "type"), name);
         }
     }
+    DR_JSON_MEMBERS (name, flag, json_object_get(layout, "unclear")) {
+        if (known < json_array_size(columns)) {
+            dr_warn(g->plan->warnings, DR_WARN_TIER_SCHEMA,
+                    "%s has lost the column %s. If it was renamed, join both in the views with "
+                    "drover tier --table %s --rename %s=NEW",
+                    folder, name, folder, name);
+        }
+    }
 }
 
 /* ---- tables ---- */
 
-static enum dr_code count_file(void *count, const char *name, uint64_t bytes, struct dr_err *err)
+struct other_files {
+    uint64_t count, own_count; /* all, and those that some drover has written */
+};
+
+static enum dr_code count_file(void *arg, const char *name, uint64_t bytes, struct dr_err *err)
 {
-    ++*(uint64_t *)count;
+    struct other_files *files = arg;
+    files->count++;
+    files->own_count += dr_tier_is_own_name(name);
     return DR_OK;
 }
 
@@ -309,38 +281,20 @@ static enum dr_code tell_other_files(const struct planner *g, const char *folder
                                      struct dr_err *err)
 {
     DR_AUTO(tier_place) struct dr_tier_place *place = nullptr;
-    uint64_t count = 0;
+    struct other_files files = {};
     DR_TRY(dr_tier_place_open(g->settings->place, &place, err));
-    DR_TRY(dr_tier_place_list(place, folder, count_file, &count, err));
-    if (count > 0) {
+    DR_TRY(dr_tier_place_list(place, folder, count_file, &files, err));
+    if (files.own_count > 0) {
+        dr_require_decision(g->plan->warnings, DR_LOSS_DATA_AT_RISK, "foreign-tier-files", folder,
+                            "%s/%s has files of another installation, which no rollback or erasure "
+                            "of this one reaches. Choose another place, or import that "
+                            "installation's archives",
+                            g->settings->place, folder);
+    } else if (files.count > 0) {
         dr_warn(g->plan->warnings, DR_WARN_TIER_SCHEMA,
                 "%s/%s has %" PRIu64 " files that this state did not write; readers will see them "
                 "too, and no rollback or erasure reaches them",
-                g->settings->place, folder, count);
-    }
-    return DR_OK;
-}
-
-static enum dr_code tell_shorter_age(const struct planner *g, const char *folder,
-                                     const json_t *layout, struct dr_err *err)
-{
-    const struct dr_request *r = g->plan->request;
-    DR_AUTO(tier_files) struct dr_tier_files files = {};
-    uint64_t rows = 0;
-    if (g->settings->keep == nullptr || dr_json_has_text(layout, "keep", g->settings->keep)) {
-        return DR_OK;
-    }
-    DR_TRY(dr_queue_tier_files(g->queue, g->settings->place, folder, &files, err));
-    for (size_t i = 0; i < files.count; i++) {
-        const bool is_aged = tier_is_aged(files.at[i]->period, g->settings->keep, r->planned_at);
-        rows += is_aged ? files.at[i]->rows : 0;
-    }
-    if (rows > 0) {
-        dr_require_decision(
-            g->plan->warnings, DR_LOSS_DATA_AT_RISK, "shorter-tier-age", folder,
-            "the cold tier has %s rows of %s that are older than %s; they will be removed too, "
-            "unless a legal hold keeps them",
-            dr_plan_count_text(g->plan, rows), folder, g->settings->keep);
+                g->settings->place, folder, files.count);
     }
     return DR_OK;
 }
@@ -348,21 +302,26 @@ static enum dr_code tell_shorter_age(const struct planner *g, const char *folder
 static enum dr_code plan_table(struct planner *g, const struct dr_sql_shape *shape,
                                const char *engine, bool loses_rows, struct dr_err *err)
 {
-    const struct dr_tier_settings *s = g->settings;
     DR_AUTO(free) char *folder = nullptr;
     DR_AUTO(free) int *index = dr_calloc(shape->column_count + 1, sizeof *index);
-    json_t *layout = dr_tier_layout_find(g->layouts, shape, &folder);
     const bool is_root = g->root_folder == nullptr;
-    match_names(g, shape);
     if (!is_root && !loses_rows) {
+        /* It may have rows by the time that the purge reaches it. */
+        const json_t *known = dr_tier_layout_find(g->layouts, shape, INT64_MAX, &folder);
+        DR_TRY(tier_plan_inherit_hidden(g, shape, known, err));
+        match_names(g, shape);
         return DR_OK;
     }
+    json_t *layout = tier_plan_find_layout(g, shape, &folder);
+    DR_TRY(tier_plan_inherit_hidden(g, shape, layout, err));
+    match_names(g, shape);
+    const struct dr_tier_settings *s = g->settings;
     if (layout == nullptr) {
         layout = dr_tier_layout_create(shape, s);
         DR_TRY(dr_json_set(g->layouts, folder, layout, err));
         DR_TRY(tell_other_files(g, folder, err));
     } else {
-        DR_TRY(tell_shorter_age(g, folder, layout, err));
+        DR_TRY(tier_plan_check_age(g, folder, layout, is_root, err));
     }
     /* A child keeps the layout that it has, or a root without a time could never take it along. */
     const bool is_child = !is_root && json_object_get(g->plan->request->json, "table") != nullptr;
@@ -379,45 +338,39 @@ static enum dr_code plan_table(struct planner *g, const struct dr_sql_shape *sha
         DR_TRY(choose_time(g, shape, layout, err));
     }
     const size_t known = dr_json_get_length(layout, "columns");
-    dr_tier_layout_fit(layout, engine, shape, s, index);
+    dr_tier_layout_fit(layout, engine, shape, s, g->plan->request->planned_at, index);
     tell_new_columns(g, folder, layout, known);
-    return check_renames(g, shape, layout, index, known, err);
+    return tier_plan_check_heirs(g, shape, layout, index, known, err);
 }
 
-static enum dr_code describe_table(struct planner *g, struct dr_sqldb *db,
-                                   const struct dr_plan_table *t, struct dr_err *err)
+static enum dr_code describe_table(struct planner *g, const struct dr_plan_table *t,
+                                   struct dr_err *err)
 {
     DR_AUTO(sql_table) struct dr_sql_table *table = nullptr;
-    DR_TRY(dr_sql_table_describe(db, t->schema, t->table, &table, err));
-    struct dr_sql_shape shape = {.schema = table->schema, .table = table->name};
-    shape.column = dr_arena_array(table->arena, table->column_count + 1, sizeof *shape.column);
-    for (uint32_t i = 0; i < table->column_count; i++) {
-        if (table->column[i].is_archived && !table->column[i].is_rowid) {
-            shape.column[shape.column_count++] = table->column[i];
-        }
-    }
+    DR_TRY(dr_sql_table_describe(g->db, t->schema, t->table, &table, err));
+    const struct dr_sql_shape shape = dr_lineage_shape_of(table);
     return plan_table(g, &shape, dr_sql_dialect_name(table->dialect), t->rows > 0, err);
 }
 
 static enum dr_code plan_tables(struct planner *g, struct dr_err *err)
 {
     const struct dr_plan *p = g->plan;
-    struct dr_sqldb *db = nullptr;
+
     g->layouts = g->queue == nullptr ? json_object() : nullptr;
     if (g->queue != nullptr) {
         DR_TRY(dr_queue_tier_layouts(g->queue, g->settings->place, &g->layouts, err));
     }
-    DR_TRY(dr_request_connect(p->request, &db, err));
+    DR_TRY(dr_request_connect(p->request, &g->db, err));
     enum dr_code rc = DR_OK;
     if (p->reached_count == 0 && p->request->collections.count == 1) { /* nothing is due */
         const struct dr_plan_table root = {.schema = p->request->database,
                                            .table = p->request->collections.name[0]};
-        rc = describe_table(g, db, &root, err);
+        rc = describe_table(g, &root, err);
     }
     for (size_t i = 0; rc == DR_OK && i < p->reached_count; i++) {
-        rc = describe_table(g, db, &p->reached[i], err);
+        rc = describe_table(g, &p->reached[i], err);
     }
-    dr_sqldb_close(db);
+    dr_sqldb_close(g->db);
     return rc == DR_OK && p->reached_count > 0 ? check_names(g, err) : rc;
 }
 
@@ -466,49 +419,12 @@ static void describe(const struct planner *g)
     }
 }
 
-static bool gets_longer_age(const struct planner *g, const char *folder, const json_t *layout)
-{
-    const bool is_reached =
-        strcmp(folder, g->root_folder) == 0 || dr_json_has_text(layout, "root", g->root_folder);
-    return is_reached && tier_is_longer(g->settings->keep, dr_json_get_text(layout, "keep"),
-                                        g->plan->request->planned_at);
-}
-
-static enum dr_code save_longer_age(struct tier_work *w, void *planner, struct dr_err *err)
-{
-    const struct planner *g = planner;
-    DR_JSON_MEMBERS (folder, layout, w->layouts) {
-        if (gets_longer_age(g, folder, layout)) {
-            dr_tier_layout_set_keep(layout, g->settings->keep, dr_queue_now(g->queue));
-            DR_TRY(dr_queue_tier_save_layout(g->queue, &w->lock, folder, layout, err));
-        }
-    }
-    return DR_OK;
-}
-
-/* A job with nothing due stores no operation, and files must not go at the old age meanwhile. */
-static enum dr_code prolong(struct planner *g, struct dr_err *err)
-{
-    const struct dr_request *r = g->plan->request;
-    struct tier_work w = {.queue = g->queue};
-    if (g->settings->keep == nullptr || g->root_folder == nullptr || r->is_dry_run ||
-        r->assumes_consent) {
-        return DR_OK;
-    }
-    DR_JSON_MEMBERS (folder, layout, g->layouts) {
-        if (gets_longer_age(g, folder, layout)) {
-            return tier_work_in(&w, g->settings->place, save_longer_age, g, err);
-        }
-    }
-    return DR_OK;
-}
-
 static enum dr_code note_facts(const struct planner *g, const struct dr_store_identity *store,
                                struct dr_err *err)
 {
     char url[DR_URL_BYTES];
     const struct dr_request *r = g->plan->request;
-    json_t *keys = dr_tier_copy_keys(r->json);
+    json_t *keys = json_copy(g->keys);
     dr_json_put(&keys, "tier_by", json_string(g->by != nullptr ? g->by : "month"));
     DR_AUTO(json)
     json_t *facts = json_pack("{s:o, s:s?, s:s, s:s, s:I, s:b, s:O*}", "keys", keys, "time",
@@ -535,6 +451,10 @@ enum dr_code dr_tier_plan(const struct dr_context *context, const struct dr_job_
     if (g.settings == nullptr) {
         return DR_OK;
     }
+    g.database = store->database;
+    g.keys = dr_tier_copy_keys(plan->request->json);
+    g.followed = json_object();
+    g.aged = json_object();
     if (context != nullptr && context->is_daemon) {
         DR_TRY(check_allowed(rules, g.settings->place, err));
     } else {
@@ -545,12 +465,12 @@ enum dr_code dr_tier_plan(const struct dr_context *context, const struct dr_job_
         err->code = err->code == DR_UNREACHABLE ? DR_UNREACHABLE : DR_REFUSED;
         return err->code;
     }
+    DR_TRY(plan_tables(&g, err));
     if (dr_masks_have(&g.settings->masks, DR_MASK_HASH)) {
         DR_TRY(dr_mask_key_check(err));
     }
-    DR_TRY(plan_tables(&g, err));
     describe(&g);
     DR_TRY(check_encryption(&g, err));
-    DR_TRY(prolong(&g, err));
+    DR_TRY(tier_plan_save(&g, err));
     return note_facts(&g, store, err);
 }

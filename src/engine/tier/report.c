@@ -193,9 +193,11 @@ static enum dr_code add_place(struct dr_queue *q, const struct dr_tier_question 
     DR_TRY(dr_queue_tier_layouts(q, r.place, &layouts, err));
     DR_JSON_MEMBERS (folder, layout, layouts) {
         DR_AUTO(json) json_t *source = source_json(layout);
-        if (question->table == nullptr || strcmp(question->table, folder) == 0 ||
-            dr_is_same_text(question->table, json_string_value(source)) ||
-            dr_json_has_text(layout, "table", question->table)) {
+        const bool is_by_name = question->table != nullptr &&
+                                json_object_get(layouts, question->table) == nullptr &&
+                                (dr_is_same_text(question->table, json_string_value(source)) ||
+                                 dr_json_has_text(layout, "table", question->table));
+        if (question->table == nullptr || strcmp(question->table, folder) == 0 || is_by_name) {
             DR_TRY(add_table(&r, folder, layout, err));
         }
     }

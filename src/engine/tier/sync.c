@@ -12,10 +12,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "archive/tier/names.h"
 #include "archive/tier/packer.h"
 #include "base/array.h"
 #include "base/compare.h"
 #include "base/fault.h"
+#include "base/words.h"
 #include "engine/operation/mask_key.h"
 #include "engine/operation/stored.h"
 #include "engine/privacy/erasure/sieve.h"
@@ -67,17 +69,44 @@ static void dr_auto_sync(struct sync *s)
 
 /* ---- tables ---- */
 
-/* A table keeps its time column. Its age is that of the newest operation that has named one. */
-static void apply_settings(const struct sync *s, const struct dr_sql_shape *shape, json_t *layout)
+static dr_wall_ms planned_at(const struct sync *s)
 {
+    return dr_json_get_integer(s->tier.facts, "at");
+}
+
+/* The archived column that is the layout's time column, or -1. */
+static int find_time(const struct sync *s, const struct dr_sql_shape *shape, const json_t *layout)
+{
+    const char *time = dr_json_get_text(layout, "time");
+    for (uint32_t i = 0; time != nullptr && i < shape->column_count; i++) {
+        if (dr_is_same_text(dr_tier_name_today(layout, shape->column[i].name, planned_at(s)),
+                            time)) {
+            return (int)i;
+        }
+    }
+    return dr_tier_find_column(shape, time);
+}
+
+/* A table keeps its time column, and no job shortens its age. */
+static void apply_settings(const struct sync *s, const struct dr_sql_shape *shape, json_t *layout,
+                           bool is_new)
+{
+    const dr_wall_ms now = dr_queue_now(s->work->queue);
+    const char *keep = s->settings->keep;
     const int time_at = dr_tier_find_column(shape, dr_json_get_text(s->tier.facts, "time"));
-    const bool has_time = dr_tier_find_column(shape, dr_json_get_text(layout, "time")) >= 0;
-    if (time_at >= 0 && !has_time) {
+    if (time_at >= 0 && find_time(s, shape, layout) < 0) {
         (void)json_object_set_new(layout, "time", json_string(shape->column[time_at].name));
     }
-    if (s->settings->keep != nullptr && s->op.id > dr_json_get_integer(layout, "keep_op")) {
-        dr_tier_layout_set_keep(layout, s->settings->keep, dr_queue_now(s->work->queue));
-        (void)json_object_set_new(layout, "keep_op", json_integer(s->op.id));
+    const bool is_first_time = s->tier.changes > 0 && !s->tier.has_parts &&
+                               planned_at(s) > dr_json_get_integer(layout, "keep_since");
+    if (keep != nullptr &&
+        (is_new ||
+         (is_first_time && tier_is_longer(keep, dr_json_get_text(layout, "keep"), now)))) {
+        dr_tier_layout_set_keep(layout, keep, now);
+    }
+    if (is_new) {
+        const char *database = dr_json_get_string(s->tier.facts, "database");
+        (void)json_object_set_new(layout, "shape", dr_tier_shape_json(shape, database));
     }
 }
 
@@ -87,7 +116,7 @@ static enum dr_code add_table(struct sync *s, const struct dr_archived_table *ar
     struct tier_work *w = s->work;
     const struct dr_sql_shape *shape = &archived->shape;
     DR_AUTO(free) char *folder = nullptr;
-    json_t *layout = dr_tier_layout_find(w->layouts, shape, &folder);
+    json_t *layout = dr_tier_layout_find(w->layouts, shape, planned_at(s), &folder);
     DR_AUTO(json) json_t *before = json_deep_copy(layout);
     if (layout == nullptr) {
         layout = dr_tier_layout_create(shape, s->settings);
@@ -96,19 +125,21 @@ static enum dr_code add_table(struct sync *s, const struct dr_archived_table *ar
     int *index = dr_arena_array(s->arena, shape->column_count + 1, sizeof *index);
     const struct dr_mask **mask =
         dr_arena_array(s->arena, shape->column_count + 1, sizeof(const struct dr_mask *));
-    dr_tier_layout_fit(layout, archived->engine, shape, s->settings, index);
-    apply_settings(s, shape, layout);
+    dr_tier_layout_fit(layout, archived->engine, shape, s->settings, planned_at(s), index);
+    apply_settings(s, shape, layout, before == nullptr);
     if (!archived->is_root && s->table_count > 0 && s->table[0].archived->is_root) {
         (void)json_object_set_new(layout, "root", json_string(s->table[0].folder));
     }
     for (uint32_t i = 0; i < shape->column_count; i++) {
         mask[i] = dr_tier_mask_of(s->settings, shape->table, shape->column[i].name);
     }
-    s->table[s->table_count++] =
-        (struct dr_tier_table){archived, dr_arena_strdup(s->arena, folder), layout, index, mask};
-    return json_equal(before, layout)
-               ? DR_OK
-               : dr_queue_tier_save_layout(w->queue, &w->lock, folder, layout, err);
+    s->table[s->table_count++] = (struct dr_tier_table){.archived = archived,
+                                                        .folder = dr_arena_strdup(s->arena, folder),
+                                                        .layout = layout,
+                                                        .index = index,
+                                                        .time_at = find_time(s, shape, layout),
+                                                        .mask = mask};
+    return json_equal(before, layout) ? DR_OK : tier_save_layout(w, folder, layout, err);
 }
 
 static enum dr_code read_settings(struct sync *s, struct dr_err *err)
@@ -127,10 +158,11 @@ static enum dr_code read_settings(struct sync *s, struct dr_err *err)
 
 static enum dr_code open_archive(struct sync *s, struct dr_err *err)
 {
+    const struct dr_sieve_scope scope = {.is_only_final = true, .masks_rows = true};
     struct dr_queue *q = s->work->queue;
     DR_TRY(read_settings(s, err));
     DR_TRY(dr_queue_tier_erasures(q, &s->tier.erasures, err));
-    DR_TRY(dr_erasure_find_final(q, &s->op, 0, &s->sieve, err));
+    DR_TRY(dr_erasure_open_sieve(q, &s->op, scope, &s->sieve, err));
     DR_TRY(dr_queue_tier_has_returns(q, s->op.id, &s->has_returns, err));
     DR_TRY(dr_archive_view_open_whole(q, &s->op, &s->rows, err));
     dr_rows_trust_probes(s->rows);
@@ -354,7 +386,7 @@ enum dr_code tier_sync_op(struct tier_work *w, int64_t op_id, struct dr_err *err
                      .packs.memory_bytes_max = piles_bytes / PILES_TO_PACKS};
     DR_TRY(dr_queue_tier_op(w->queue, op_id, &s.tier, err));
     DR_TRY(tier_find_archive(w->queue, op_id, &s.op, err));
-    if (s.op.id != 0 && s.op.started_at != 0) {
+    if (s.op.id != 0 && s.op.started_at != 0 && !s.tier.is_imported) {
         DR_TRY(open_archive(&s, err));
         DR_TRY(project(&s, err));
         DR_TRY(note_raw_values(&s, err));
@@ -362,6 +394,7 @@ enum dr_code tier_sync_op(struct tier_work *w, int64_t op_id, struct dr_err *err
     for (uint32_t i = 0; i < s.table_count; i++) {
         DR_TRY(tier_tidy_table(w, s.table[i].folder, err));
     }
+    DR_TRY(tier_copy_record(w, err)); /* before the operation stops being stale */
     dr_fault_point("tier.projected");
     return dr_queue_tier_settle(w->queue, &s.tier, err);
 }

@@ -16,6 +16,12 @@ struct dr_tier_caller {
     bool is_impatient; /* DR_BUSY at once if another works in the place */
 };
 
+/* ---- work.c ---- */
+
+/* dr_queue_tier_lock, which waits for another holder unless the caller is impatient. */
+DR_MUST enum dr_code dr_tier_take_lock(struct dr_queue *q, struct dr_tier_lock *lock,
+                                       const struct dr_tier_caller *caller, struct dr_err *err);
+
 /* ---- plan.c ---- */
 
 /* For a plan with a tier: refuses what would fail later, and describes the rest. */
@@ -58,6 +64,39 @@ struct dr_tier_sweep {
 /* Finishes interrupted work, and removes the files that have reached their age. */
 DR_MUST enum dr_code dr_tier_sweep(struct dr_queue *q, const struct dr_tier_sweep *sweep,
                                    struct dr_err *err);
+
+/* ---- owner.c ---- */
+
+/* Call after an import. Takes over the places that the imported purges have written to, with the
+ * files whose archives are all here. Adds a sentence about each place to the import's
+ * answer, in its list "tiers". */
+DR_MUST enum dr_code dr_tier_adopt(struct dr_queue *q, const char *by, json_t *answer,
+                                   struct dr_err *err);
+
+/* ---- edit.c ---- */
+
+/* What somebody says about one table of a tier. One member is set. */
+struct dr_tier_edit {
+    const char *keep;
+    const char *table;     /* its new name, with or without its schema */
+    const char *from, *to; /* a column's old name, and its new one or NULL if it was dropped */
+    bool is_dropped;
+};
+/* The rows that would go at once under that age, unless they are held. */
+DR_MUST enum dr_code dr_tier_count_aged(struct dr_queue *q, const char *place, const char *folder,
+                                        const char *keep, uint64_t *rows_out, struct dr_err *err);
+/* Durable and audited. DR_NOT_FOUND for an unknown column. */
+DR_MUST enum dr_code dr_tier_edit(struct dr_queue *q, const char *place, const char *folder,
+                                  const struct dr_tier_edit *edit, const char *by,
+                                  struct dr_err *err);
+
+/* ---- count.c ---- */
+
+struct tombstones;
+/* What an erasure with these marks will do in the cold tiers: [{"table", "delete", "mask",
+ * "keep"}]. Reads their archives, and traces the marks first. Release *out also after a failure. */
+DR_MUST enum dr_code dr_tier_count_rows(struct dr_queue *q, struct tombstones *m, json_t **out,
+                                        struct dr_err *err);
 
 /* ---- erasure.c ---- */
 

@@ -11,11 +11,13 @@ struct tier_work {
     struct dr_tier_caller caller;
     bool is_repair;     /* the place may lack the files of its record */
     struct dr_set lost; /* in a repair: tier_name_part of each part that it has given up */
-    /* Set by tier_work_in. */
+    bool is_adoption;   /* the place may be another installation's */
+                        /* Set by tier_work_in. */
     struct dr_tier_lock lock;
     struct dr_tier_io io;
     json_t *layouts; /* {FOLDER: layout} */
     dr_mono_ms asked_at, locked_at;
+    bool has_changes; /* to the record, so its copy in the place is renewed */
 };
 
 static inline char *tier_name_part(int64_t op_id, const char *folder, int32_t period)
@@ -27,6 +29,8 @@ typedef enum dr_code (*tier_task)(struct tier_work *w, void *arg, struct dr_err 
 /* Locks the place, removes its leftovers, runs the task, and records how that ended. */
 DR_MUST enum dr_code tier_work_in(struct tier_work *w, const char *place, tier_task task, void *arg,
                                   struct dr_err *err);
+DR_MUST enum dr_code tier_save_layout(struct tier_work *w, const char *folder, const json_t *layout,
+                                      struct dr_err *err);
 /* Asks the caller, and keeps the lock. Cheap. */
 DR_MUST enum dr_code tier_go_on(void *work, struct dr_err *err);
 /* DR_NOT_FOUND if the place has none of its newest files, as a disk that is not mounted. */
@@ -43,6 +47,16 @@ typedef enum dr_code (*tier_op_visit)(void *arg, const struct dr_tier_op *tier,
  * that fails with an error of its own does not hold up the others. Returns the first failure. */
 DR_MUST enum dr_code tier_each_op(struct dr_queue *q, const char *place, tier_op_visit visit,
                                   void *arg, struct dr_err *err);
+
+/* ---- owner.c ---- */
+
+/* DR_REFUSED if the place is another installation's. `q` may be NULL. */
+DR_MUST enum dr_code tier_check_owner(struct dr_queue *q, struct dr_tier_place *place,
+                                      bool *is_claimed_out, struct dr_err *err);
+/* The same, and makes a place without an owner this installation's. */
+DR_MUST enum dr_code tier_claim(struct tier_work *w, struct dr_err *err);
+/* Leaves a copy of the record in the place, for dr_tier_adopt. */
+DR_MUST enum dr_code tier_copy_record(struct tier_work *w, struct dr_err *err);
 
 /* ---- change.c: files that replace others ---- */
 

@@ -11,9 +11,9 @@ constexpr int64_t EXTEND_EVERY_MS = 5000;
 constexpr int64_t POLL_MS = 100;
 constexpr int64_t PATIENCE_MS = 70000;
 
-static enum dr_code ask_caller(const struct tier_work *w, struct dr_err *err)
+static enum dr_code ask_caller(const struct dr_tier_caller *caller, struct dr_err *err)
 {
-    return w->caller.go_on == nullptr ? DR_OK : w->caller.go_on(w->caller.arg, err);
+    return caller->go_on == nullptr ? DR_OK : caller->go_on(caller->arg, err);
 }
 
 enum dr_code tier_go_on(void *work, struct dr_err *err)
@@ -24,12 +24,19 @@ enum dr_code tier_go_on(void *work, struct dr_err *err)
         return DR_OK;
     }
     w->asked_at = now;
-    DR_TRY(ask_caller(w, err));
+    DR_TRY(ask_caller(&w->caller, err));
     if (now - w->locked_at < EXTEND_EVERY_MS) {
         return DR_OK;
     }
     w->locked_at = now;
     return dr_queue_tier_lock(w->queue, &w->lock, err);
+}
+
+enum dr_code tier_save_layout(struct tier_work *w, const char *folder, const json_t *layout,
+                              struct dr_err *err)
+{
+    w->has_changes = true;
+    return dr_queue_tier_save_layout(w->queue, &w->lock, folder, layout, err);
 }
 
 enum dr_code tier_check_presence(struct dr_queue *q, struct dr_tier_place *place,
@@ -98,16 +105,16 @@ enum dr_code tier_each_op(struct dr_queue *q, const char *place, tier_op_visit v
 }
 
 /* A holder that has died on another host is waited out. */
-static enum dr_code take_lock(struct tier_work *w, struct dr_err *err)
+enum dr_code dr_tier_take_lock(struct dr_queue *q, struct dr_tier_lock *lock,
+                               const struct dr_tier_caller *caller, struct dr_err *err)
 {
-    const dr_mono_ms until = dr_mono_now() + (w->caller.is_impatient ? 0 : PATIENCE_MS);
+    const dr_mono_ms until = dr_mono_now() + (caller->is_impatient ? 0 : PATIENCE_MS);
     enum dr_code rc = DR_OK;
-    while ((rc = dr_queue_tier_lock(w->queue, &w->lock, err)) == DR_BUSY && dr_mono_now() < until) {
+    while ((rc = dr_queue_tier_lock(q, lock, err)) == DR_BUSY && dr_mono_now() < until) {
         dr_err_clear(err);
-        DR_TRY(ask_caller(w, err));
+        DR_TRY(ask_caller(caller, err));
         (void)dr_wait_ms(POLL_MS, nullptr, nullptr);
     }
-    w->locked_at = dr_mono_now();
     return rc;
 }
 
@@ -118,9 +125,11 @@ static enum dr_code run_locked(struct tier_work *w, tier_task task, void *arg, s
     if (!w->is_repair) {
         DR_TRY(tier_check_presence(w->queue, w->io.place, err));
     }
+    DR_TRY(w->is_adoption ? DR_OK : tier_claim(w, err));
     DR_TRY(tier_remove_leftovers(w, err));
     DR_TRY(dr_queue_tier_layouts(w->queue, w->lock.place, &w->layouts, err));
-    return task == nullptr ? DR_OK : task(w, arg, err);
+    DR_TRY(task == nullptr ? DR_OK : task(w, arg, err));
+    return w->has_changes ? tier_copy_record(w, err) : DR_OK;
 }
 
 /* Leaves no half of a change visible, if the place still answers. */
@@ -142,7 +151,8 @@ enum dr_code tier_work_in(struct tier_work *w, const char *place, tier_task task
     w->lock = (struct dr_tier_lock){.place = place};
     w->io = (struct dr_tier_io){.go_on = tier_go_on, .arg = w};
     w->layouts = nullptr;
-    DR_TRY(take_lock(w, err));
+    DR_TRY(dr_tier_take_lock(w->queue, &w->lock, &w->caller, err));
+    w->locked_at = dr_mono_now();
     const enum dr_code rc = run_locked(w, task, arg, err);
     if (rc == DR_OK) {
         dr_queue_tier_unlock(w->queue, &w->lock, "");

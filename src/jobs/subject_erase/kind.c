@@ -141,7 +141,7 @@ static enum dr_code locate(struct dr_request *r, const struct dr_context *contex
 {
     struct subject_erasure *e = r->details;
     DR_TRY(subject_erasure_prepare(r, context, err));
-    e->record.must_verify = dr_json_get_flag(r->json, "require_verified");
+    e->record.must_verify = !json_is_false(json_object_get(r->json, "require_verified"));
     if (context == nullptr || context->queue == nullptr) {
         return DR_OK;
     }
@@ -156,6 +156,7 @@ static enum dr_code locate(struct dr_request *r, const struct dr_context *contex
 static void release(void *details)
 {
     struct subject_erasure *e = details;
+    json_decref(e->tier_rows);
     for (size_t i = 0; i < e->step_count; i++) {
         json_decref(e->step[i].job);
     }

@@ -46,6 +46,7 @@ struct subject_erasure {
     const struct subject_site *uncounted; /* one whose items could not be counted, or NULL */
     uint64_t overlap;                     /* how often a deleted row is counted by a further site */
     uint64_t cleared;                     /* other rows that lose a reference */
+    json_t *tier_rows;                    /* from dr_tier_count_rows; NULL if there are none */
     struct dr_erasure_record record;      /* for dr_request.erasure */
 };
 

@@ -136,6 +136,23 @@ static void add_own_step(struct dr_plan *p, enum subject_stage stage, const char
                                                      .title = title});
 }
 
+/* {"SCHEMA.TABLE.COLUMN": the kind of ids in it} for the links without a decision. */
+static json_t *undecided_json(const struct subject_search *s)
+{
+    json_t *all = json_object();
+    for (size_t i = 0; i < s->link_count; i++) {
+        const struct subject_link *l = s->link[i];
+        if (l->meaning == DR_SUBJECT_NO_MEANING && l->key->columns.count == 1) {
+            DR_AUTO(free)
+            char *name = dr_asprintf("%s.%s.%s", l->table->schema, l->table->listed_name,
+                                     l->key->child_column[0]);
+            dr_json_put(&all, name,
+                        json_sprintf("%s.%s", l->parent->name, l->key->parent_column[0]));
+        }
+    }
+    return all;
+}
+
 /* Returns the number of steps. */
 static size_t add_searches(struct dr_plan *p, struct subject_search *s)
 {
@@ -144,6 +161,7 @@ static size_t add_searches(struct dr_plan *p, struct subject_search *s)
     for (size_t i = 0; i < count; i++) {
         json_t *command = json_array_get(commands, i);
         const char *store = dr_plan_text(p, "%.100s", dr_json_get_text(command, "name"));
+        subject_put(s, command, "undecided", undecided_json(s));
         add_own_step(p, SUBJECT_STAGE_VERIFY, store, "search for what is left",
                      json_incref(command));
     }
@@ -189,25 +207,27 @@ static void add_certificate(struct dr_plan *p, struct subject_erasure *e, size_t
                   json_object_get(p->facts, "found"), "note", p->request->note, "undo_days",
                   (json_int_t)(p->request->irreversible ? 0 : p->request->archive_days), "sites",
                   sites, "steps", steps);
-    dr_json_put(&command, e->finishes != 0 ? "finish" : "job",
+    dr_json_put(&command, e->finishes != 0 ? SUBJECT_KEY_FINISH : "job",
                 e->finishes != 0
-                    ? json_pack("{s:I, s:I, s:O*}", "finishes", (json_int_t)e->finishes, "doubted",
-                                (json_int_t)e->doubted, "not_found_again", e->not_found_again)
+                    ? json_pack("{s:I, s:I, s:O*}", "finishes", (json_int_t)e->finishes,
+                                SUBJECT_KEY_DOUBTED, (json_int_t)e->doubted, "not_found_again",
+                                e->not_found_again)
                     : json_incref(e->job));
+    (void)json_object_set(command, "tier_rows", e->tier_rows);
     dr_json_put(&command, "searches", json_integer((json_int_t)searches));
-    dr_json_put(&command, "left_parents", json_incref(s->left_parents));
-    dr_json_put(&command, "left_copies", json_incref(s->left_copies));
-    dr_json_put(&command, "not_searched", json_incref(s->unsearched));
-    dr_json_put(&command, "link_facts",
-                json_pack("{s:O, s:O, s:O}", "links", s->decided_links, "open_links", s->open_links,
-                          "unused_identities", s->unused_identities));
+    dr_json_put(&command, SUBJECT_KEY_PARENTS, json_incref(s->left_parents));
+    dr_json_put(&command, SUBJECT_KEY_COPIES, json_incref(s->left_copies));
+    dr_json_put(&command, SUBJECT_KEY_UNSEARCHED, json_incref(s->unsearched));
+    dr_json_put(&command, SUBJECT_KEY_LINKS,
+                json_pack("{s:O, s:O, s:O}", "links", s->decided_links, SUBJECT_KEY_OPEN_LINKS,
+                          s->open_links, "unused_identities", s->unused_identities));
     dr_json_put(&command, "schema_reviewed", json_boolean(e->map->reviewed != nullptr));
     dr_json_put(&command, "unreviewed", json_incref(e->unreviewed));
     dr_json_put(&command, "unmasked", json_incref(e->unmasked));
     dr_json_put(&command, "changed", json_incref(e->changed));
-    dr_json_put(&command, "left_repeated", json_incref(e->repeated));
+    dr_json_put(&command, SUBJECT_KEY_REPEATED, json_incref(e->repeated));
     dr_json_put(&command, "others", json_integer((json_int_t)s->others));
-    dr_json_put(&command, "refused", json_incref(s->refused));
+    dr_json_put(&command, SUBJECT_KEY_REFUSED, json_incref(s->refused));
     if (e->map->outside_count > 0) {
         (void)json_object_update_new(command, json_pack("{sO sO sO sO*}", "outside", s->outside,
                                                         "sent", s->sent, "vacated", s->vacated,
@@ -234,6 +254,15 @@ static void add_scope(struct dr_plan *p, const struct subject_erasure *e)
                       dr_plan_count_text(p, counts[DR_SUBJECT_DELETE] - e->overlap),
                       dr_plan_count_text(p, counts[DR_SUBJECT_MASK]),
                       dr_plan_count_text(p, counts[DR_SUBJECT_KEEP]));
+    DR_JSON_EACH (row, e->tier_rows) {
+        dr_plan_add_scope(
+            p, "cold tier",
+            "%s: %s to delete, %s to mask and %s to keep, when the erasure becomes final",
+            dr_json_get_string(row, "table"),
+            dr_plan_count_text(p, dr_json_get_count(row, "delete")),
+            dr_plan_count_text(p, dr_json_get_count(row, "mask")),
+            dr_plan_count_text(p, dr_json_get_count(row, "keep")));
+    }
     if (e->cleared > 0) {
         dr_plan_add_scope(p, "also", "other rows that lose their reference to a deleted row: %s",
                           dr_plan_count_text(p, e->cleared));
@@ -279,6 +308,7 @@ enum dr_code subject_erasure_plan(struct dr_plan *p, struct dr_err *err)
     subject_finish_limit_people(e, p->facts, "people");
     subject_finish_limit_people(e, p->facts, "found");
     (void)json_object_set(p->facts, "retired", e->retired);
+    (void)json_object_set(p->facts, "tier_rows", e->tier_rows);
     if (p->facts == nullptr) {
         return dr_fail_text(err);
     }

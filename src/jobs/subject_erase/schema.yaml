@@ -13,4 +13,4 @@ subject.erase:
     replay: {<<: *flag, description: erase again whoever was erased before}
     finish: {type: integer, minimum: 1, description: only erase what legal holds kept from this erasure}
     since: {<<: *id, description: only the erasures since this date}
-    require_verified: {<<: *flag, description: exit with 13 unless the erasure is verified in the stores}
+    require_verified: {<<: *flag, description: exit with 13 unless it is verified in the stores (the default)}

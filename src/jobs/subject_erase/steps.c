@@ -16,8 +16,11 @@
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/retired.h"
 #include "engine/plan/warnings.h"
+#include "engine/privacy/tombstones/tombstones.h"
+#include "engine/tier/tier.h"
 #include "jobs/subject_erase/convert/convert.h"
 #include "jobs/subject_erase/steps_private.h"
+#include "jobs/subject_erase/walk/former.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/db/sqldb_spare.h"
 
@@ -374,6 +377,22 @@ static void check_live(struct preparer *p, const struct dr_subject_place *place)
     }
 }
 
+/* Counts the people's rows in the cold tiers by the erasure's record, and asks about renames. */
+static void plan_tiers(struct preparer *p)
+{
+    struct subject_search *s = p->search;
+    DR_AUTO(tombstones) struct tombstones *marks = nullptr;
+    DR_AUTO(json) json_t *rows = nullptr;
+    s->rc = tombstones_draft(&p->erasure->record, s->recorded, &marks, &s->err);
+    if (subject_ok(s)) {
+        s->rc = dr_tier_count_rows(p->context->queue, marks, &rows, &s->err);
+    }
+    if (json_array_size(rows) > 0) {
+        p->erasure->tier_rows = json_incref(rows);
+    }
+    subject_former_report(s, &p->archives);
+}
+
 /* Runs the search, and fills the erasure's steps and record from it. The request's `erasure` then
  * points to that record. It only reads the stores and the queue. */
 static void prepare(struct preparer *p, bool has_holds)
@@ -412,6 +431,9 @@ static void prepare(struct preparer *p, bool has_holds)
     if (subject_ok(s)) {
         e->record = subject_record_new_people(p);
         p->request->erasure = &e->record;
+    }
+    if (subject_ok(s) && asks_history) {
+        plan_tiers(p);
     }
     if (subject_ok(s) && has_queue && e->rest != nullptr) {
         subject_finish_judge(e, p->context->queue);

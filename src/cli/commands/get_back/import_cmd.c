@@ -10,6 +10,7 @@
 #include "engine/import/import.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/plan/columns.h"
+#include "engine/tier/tier.h"
 
 constexpr int DAY_BYTES = 10;
 
@@ -139,6 +140,7 @@ enum dr_code dr_cli_archive_import(struct dr_cli *c, int *exit_out, struct dr_er
     DR_AUTO(json) json_t *answer = nullptr;
     DR_TRY(open_queue(c, &request, err));
     DR_TRY(dr_registry_import(c->queue, &request, &answer, err));
+    DR_TRY(request.is_dry_run ? DR_OK : dr_tier_adopt(c->queue, c->who, answer, err));
     const json_t *list = json_object_get(answer, "archives");
     *exit_out = (int)exit_of(answer);
     if (c->is_json) {
@@ -148,6 +150,9 @@ enum dr_code dr_cli_archive_import(struct dr_cli *c, int *exit_out, struct dr_er
             (void)dr_cli_mark_interrupted(c, json_array_get(list, i));
         }
         print_table(answer);
+        DR_JSON_EACH (note, json_object_get(answer, "tiers")) {
+            dr_cli_put_line("%s", json_string_value(note));
+        }
     }
     (void)fflush(stdout);
     for (size_t i = 0; i < json_array_size(list); i++) {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The command tier. Main thread, or that of a daemon's request. */
 #include <inttypes.h>
+#include <string.h>
 
 #include "archive/tier/layout.h"
 #include "base/file.h"
@@ -8,8 +9,10 @@
 #include "cli/commands/get_back/get_back.h"
 #include "cli/output/output.h"
 #include "cli/state/state.h"
+#include "data/age.h"
 #include "engine/request/tier.h"
 #include "engine/tier/report.h"
+#include "engine/tier/tier.h"
 
 constexpr size_t NUMBER_BYTES = 32;
 constexpr int PROBLEMS_SHOWN_MAX = 50;
@@ -20,6 +23,14 @@ const struct dr_option dr_cli_tier_options[] = {
     {"verify", nullptr, "also read each file, and compare its checksums", .type = DR_OPT_FLAG},
     {"repair", nullptr, "first write missing and changed files again", .type = DR_OPT_FLAG},
     {"sql", "duckdb|athena|trino", "only print the statements that make the tables known there",
+     .type = DR_OPT_TEXT},
+    {"keep", "AGE", "with --table: remove its files at this age from now on, as 5y",
+     .type = DR_OPT_TEXT},
+    {"rename-to", "NAME", "with --table: it has this name in the database now",
+     .type = DR_OPT_TEXT},
+    {"dropped", nullptr, "with --table: it is gone, and has no other name", .type = DR_OPT_FLAG},
+    {"rename", "OLD=NEW", "with --table: this column has another name now", .type = DR_OPT_TEXT},
+    {"dropped-column", "COL", "with --table: this column is gone, and has no other name",
      .type = DR_OPT_TEXT},
     {},
 };
@@ -137,6 +148,77 @@ static void print_tiers(const json_t *tiers, const struct dr_tier_question *ques
     }
 }
 
+/* ---- editing ---- */
+
+/* *count_out is how many of those options are given. Free *old_name_out. */
+static enum dr_code read_edit(const struct dr_cli *c, struct dr_tier_edit *out, char **old_name_out,
+                              int *count_out, struct dr_err *err)
+{
+    const char *rename = dr_args_text(c->args, "rename", nullptr);
+    *out = (struct dr_tier_edit){.keep = dr_args_text(c->args, "keep", nullptr),
+                                 .table = dr_args_text(c->args, "rename-to", nullptr),
+                                 .from = dr_args_text(c->args, "dropped-column", nullptr),
+                                 .is_dropped = dr_args_has(c->args, "dropped")};
+    *count_out = (out->keep != nullptr) + (out->table != nullptr) + (out->from != nullptr) +
+                 out->is_dropped + (rename != nullptr);
+    if (out->keep != nullptr && !dr_age_parse_span(out->keep, &(struct dr_age_span){})) {
+        return dr_fail(err, DR_USAGE, "--keep: expected an age such as 7y, or forever");
+    }
+    if (rename == nullptr) {
+        return DR_OK;
+    }
+    const char *sign = strchr(rename, '=');
+    if (sign == nullptr || sign == rename || sign[1] == '\0') {
+        return dr_fail(err, DR_USAGE, "--rename: expected OLD=NEW, the two names of a column");
+    }
+    out->from = *old_name_out = dr_asprintf("%.*s", (int)(sign - rename), rename);
+    out->to = sign + 1;
+    return DR_OK;
+}
+
+static enum dr_code confirm_age(struct dr_cli *c, const char *place, const char *folder,
+                                const char *keep, struct dr_err *err)
+{
+    char count[NUMBER_BYTES];
+    uint64_t rows = 0;
+    DR_TRY(dr_tier_count_aged(c->queue, place, folder, keep, &rows, err));
+    DR_AUTO(free)
+    char *what = dr_asprintf("This removes the rows of %s from %s when they are older than %s, and "
+                             "%s rows now. There is no undo.",
+                             folder, place, keep, dr_human_count(rows, count, sizeof count));
+    return strcmp(keep, "forever") == 0 ? DR_OK : dr_cli_confirm(c, what, folder, err);
+}
+
+static enum dr_code edit(struct dr_cli *c, const struct dr_tier_question *question,
+                         struct dr_err *err)
+{
+    const struct dr_tier_question which = {question->place, question->table, .skips_check = true};
+    DR_AUTO(json) json_t *tiers = nullptr;
+    DR_AUTO(free) char *old_name = nullptr;
+    struct dr_tier_edit change;
+    int count = 0;
+    DR_TRY(read_edit(c, &change, &old_name, &count, err));
+    if (count == 0) {
+        return DR_OK;
+    }
+    if (count > 1 || question->table == nullptr) {
+        return dr_fail(err, DR_USAGE, "give --table, and one change to it at a time");
+    }
+    DR_TRY(dr_tier_report(c->queue, &which, &tiers, err));
+    const json_t *tier = json_array_get(tiers, 0);
+    const json_t *tables = json_object_get(tier, "tables");
+    if (json_array_size(tiers) > 1 || json_array_size(tables) > 1) {
+        return dr_fail(err, DR_USAGE,
+                       "several tables are called %s; give the place, and the table as drover tier "
+                       "lists it",
+                       question->table);
+    }
+    const char *place = dr_json_get_string(tier, "place");
+    const char *folder = dr_json_get_string(json_array_get(tables, 0), "table");
+    DR_TRY(change.keep != nullptr ? confirm_age(c, place, folder, change.keep, err) : DR_OK);
+    return dr_tier_edit(c->queue, place, folder, &change, c->who, err);
+}
+
 /* ---- the command ---- */
 
 static enum dr_code read_question(const struct dr_cli *c, char place[DR_TIER_PLACE_BYTES],
@@ -184,6 +266,7 @@ enum dr_code dr_cli_tier(struct dr_cli *c, int *exit_out, struct dr_err *err)
     uint64_t lost_rows = 0;
     DR_TRY(read_question(c, place, &question, err));
     DR_TRY(dr_cli_queue_if_any(c, err));
+    DR_TRY(edit(c, &question, err));
     DR_TRY(dr_args_has(c->args, "repair") ? repair(c, &question, &lost_rows, err) : DR_OK);
     DR_TRY(dr_tier_report(c->queue, &question, &tiers, err));
     DR_JSON_EACH (tier, tiers) {

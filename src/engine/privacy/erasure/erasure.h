@@ -62,6 +62,14 @@ DR_MUST enum dr_code dr_erasure_release(struct dr_queue *q, const struct dr_op *
 DR_MUST enum dr_code dr_erasure_older_archives(struct dr_queue *q, const struct dr_erasure *e,
                                                uint64_t *count_out, dr_wall_ms *until_out,
                                                struct dr_err *err);
+struct dr_erasure_doubt {
+    const char *list; /* of the certificate, which gets the rows that it lacks */
+    const json_t *rows;
+    const char *result;
+};
+/* Records that an erasure is not verified after all. May be repeated. */
+DR_MUST enum dr_code dr_erasure_doubt(struct dr_queue *q, const struct dr_erasure *e,
+                                      const struct dr_erasure_doubt *doubt, struct dr_err *err);
 /* A part of dr_registry_expire_due: takes the names of finally erased people out of the texts of
  * operations without an archive. */
 DR_MUST enum dr_code dr_erasure_redact(struct dr_queue *q, struct dr_err *err);

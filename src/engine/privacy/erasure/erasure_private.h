@@ -3,6 +3,7 @@
 #pragma once
 
 #include "engine/privacy/erasure/trace.h"
+#include "store/mask.h"
 #include "store/restore.h"
 
 struct dr_step_env;
@@ -14,6 +15,27 @@ struct erasure_listing { /* items for a message; release `first` */
     struct dr_str first;
 };
 void erasure_listing_add(struct erasure_listing *l, const char *table, const char *key);
+
+/* ---- masks.c ---- */
+
+struct erasure_changes { /* to the values of one row; zeroed it is empty */
+    uint32_t *column;
+    size_t count, room;
+    struct dr_arena *arena; /* has the new values */
+    struct dr_mask_keys keys;
+};
+void erasure_changes_clear(struct erasure_changes *c); /* keeps the keys */
+void erasure_changes_fini(struct erasure_changes *c);
+/* Borrows `op`. */
+DR_MUST enum dr_code erasure_changes_load_keys(struct erasure_changes *c, struct dr_queue *q,
+                                               const struct dr_op *op,
+                                               const struct tombstones *list, struct dr_err *err);
+void erasure_change_value(struct erasure_changes *c, const struct dr_archived_row *row,
+                          uint32_t column, struct dr_value value);
+/* Changes an SQL row of the people as their map says. False if it deletes the row, or if the record
+ * lacks the mask; the latter sets *lacks_mask_out. */
+bool erasure_mask_row(struct erasure_changes *c, struct erasure_item *item,
+                      const struct tombstones *list, bool *lacks_mask_out);
 
 /* ---- lasting.c ---- */
 

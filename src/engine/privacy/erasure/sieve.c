@@ -10,7 +10,7 @@
 #include "base/json_build.h"
 #include "data/document.h"
 #include "engine/operation/stored.h"
-#include "engine/privacy/erasure/erasure_private.h"
+#include "engine/privacy/erasure/sieve_private.h"
 #include "engine/queue/generation.h"
 #include "engine/queue/legal_holds.h"
 #include "engine/queue/policies.h"
@@ -18,33 +18,10 @@
 #include "engine/undo/undo.h"
 
 constexpr size_t NAME_BYTES = 32;
-constexpr size_t DIGEST_BYTES = 16;
+
 constexpr size_t LISTED_BYTES_MAX = 200;
 
-struct sieve {
-    struct dr_queue *queue;
-    const struct dr_op *op; /* while it is loaded; or NULL */
-    struct erasure_origin origin;
-    struct erasure_returns returns;
-    struct tombstones *list;
-    struct dr_erasure own; /* the erasure that the archive belongs to, or zeroed */
-    bool is_only_final;    /* erasures that can still be rolled back do not count */
-    int64_t due_id;        /* but for this one */
-    bool needs_trace;
-    const json_t *lost; /* in a rollback: see dr_undo */
-    json_t *mentions;   /* in an undo: for dr_restore.mentions, by their place or document */
-    const json_t *fit;  /* its options */
-    json_t *files;      /* by the key of a GridFS file: whether it is left out, and so its chunks */
-    bool has_damage;    /* so files may be missing there */
-    const char *into;   /* the other table that the rows go to, or NULL */
-    bool is_copy;       /* they go to another table or database */
-    struct erasure_listing shared; /* items that the undo leaves, although others own them too */
-    struct erasure_listing mentioning; /* items that it puts back without a mention */
-    struct dr_archive_item cleared;    /* the last document that has lost a mention */
-    struct dr_str bson, json;          /* its two forms */
-};
-
-static void destroy(void *arg)
+void sieve_destroy(void *arg)
 {
     struct sieve *s = arg;
     if (s != nullptr) {
@@ -55,6 +32,7 @@ static void destroy(void *arg)
         dr_str_fini(&s->mentioning.first);
         dr_str_fini(&s->bson);
         dr_str_fini(&s->json);
+        erasure_changes_fini(&s->changes);
         dr_free(s);
     }
 }
@@ -83,7 +61,8 @@ static enum dr_code add_erasure(void *arg, const struct dr_erasure *e, struct dr
                         (e->op_id == s->op->id || e->op_id == s->op->parent_id);
     s->own = is_own ? *e : s->own;
     if (is_own || !erasure_is_in_force(e) ||
-        (s->is_only_final && e->id != s->due_id && !(e->is_closing && erasure_is_done(e)))) {
+        (s->scope.is_only_final && e->id != s->scope.due_id &&
+         !(e->is_closing && erasure_is_done(e)))) {
         return DR_OK;
     }
     bool is_past = false;
@@ -178,8 +157,7 @@ static enum dr_code load_traced_tombstones(struct sieve *s, bool *is_any_out, st
     return load_tombstones(s, is_any_out, err);
 }
 
-/* *out is NULL if no erasure concerns the archive. */
-static enum dr_code create(struct sieve wanted, struct sieve **out, struct dr_err *err)
+enum dr_code sieve_create(struct sieve wanted, struct sieve **out, struct dr_err *err)
 {
     bool is_any = false;
     struct sieve *s = dr_malloc(sizeof *s);
@@ -190,7 +168,7 @@ static enum dr_code create(struct sieve wanted, struct sieve **out, struct dr_er
     if (rc == DR_OK && is_any) {
         *out = s;
     } else {
-        destroy(s);
+        sieve_destroy(s);
     }
     return rc;
 }
@@ -208,7 +186,7 @@ static bool has_place(const struct sieve *s, const struct dr_archived_table *tab
 }
 
 /* Chunks are concerned with their files, which a damaged archive may not list. */
-static bool concerns(void *arg, const struct dr_archived_table *table)
+bool sieve_concerns(void *arg, const struct dr_archived_table *table)
 {
     char name[DR_NAME_BYTES * 2];
     struct dr_archived_table files = *table;
@@ -258,16 +236,15 @@ static void clear_mention(struct sieve *s, struct erasure_item *item,
         json_object_setn_nocheck(values, dr_str_text(&id), id.len, json_true()) != 0;
     DR_EACH_FIELD (f, place->clears) {
         uint32_t at = 0;
-        struct dr_value *value = (struct dr_value *)erasure_item_column(item, f->path, &at);
-        if (value != nullptr) {
-            *value = (struct dr_value){.type = DR_V_NULL};
+        if (erasure_item_column(item, f->path, &at) != nullptr) {
+            erasure_change_value(&s->changes, item->row, at, (struct dr_value){.type = DR_V_NULL});
         }
     }
     dr_str_fini(&id);
     dr_str_fini(&unused);
 }
 
-static const char *digest_of(const void *document, size_t bytes, uint8_t out[DIGEST_BYTES])
+const char *sieve_digest(const void *document, size_t bytes, uint8_t out[DIGEST_BYTES])
 {
     dr_keyed_hash_raw(nullptr, 0, document, bytes, out, DIGEST_BYTES);
     return (const char *)out;
@@ -280,9 +257,9 @@ static void clear_document(struct sieve *s, struct erasure_item *item, json_t *p
     uint8_t digest[DIGEST_BYTES];
     uint32_t at = 0;
     if (s->mentions != nullptr) {
-        item->has_failed |=
-            json_object_setn_nocheck(s->mentions, digest_of(whole->value, whole->value_len, digest),
-                                     sizeof digest, paths) != 0;
+        item->has_failed |= json_object_setn_nocheck(
+                                s->mentions, sieve_digest(whole->value, whole->value_len, digest),
+                                sizeof digest, paths) != 0;
         return;
     }
     dr_str_clear(&s->bson);
@@ -309,7 +286,7 @@ void erasure_listing_add(struct erasure_listing *l, const char *table, const cha
     l->count++;
 }
 
-static void list_row(struct erasure_listing *l, const struct dr_archived_row *row)
+void sieve_list_row(struct erasure_listing *l, const struct dr_archived_row *row)
 {
     DR_AUTO(str) struct dr_str key = {};
     dr_rows_add_key(row, &key);
@@ -347,7 +324,7 @@ static bool join_file(struct sieve *s, const struct dr_archived_row *row, enum e
     const char *name = row->table->shape.table;
     const bool is_chunk = dr_rows_is_attached(row->table);
     if (row->table->kind != DR_ARCHIVED_DOCUMENT ||
-        !(is_chunk || dr_glob_match("?*.files", name)) || !concerns(s, row->table)) {
+        !(is_chunk || dr_glob_match("?*.files", name)) || !sieve_concerns(s, row->table)) {
         return true;
     }
     const struct dr_document_ops *ops = dr_document_ops(nullptr); /* it has decoded the row */
@@ -366,9 +343,19 @@ static bool join_file(struct sieve *s, const struct dr_archived_row *row, enum e
                                     json_boolean(*owner == ERASURE_THEIRS)) == 0;
 }
 
+/* Masks a row of the people, unless the map deletes it. Returns whether the row stays. */
+static bool mask_row(struct sieve *s, struct erasure_item *item)
+{
+    const struct dr_archived_table *table = item->row->table;
+    if (!s->scope.masks_rows || table->kind != DR_ARCHIVED_SQL_ROW || table->is_update) {
+        return false;
+    }
+    return erasure_mask_row(&s->changes, item, s->list, &s->lacks_mask);
+}
+
 /* Mentions are cleared afterwards, because a row may be the person's by the same column. */
-static enum dr_code judge(struct sieve *s, const struct dr_archived_row *row,
-                          enum erasure_owner *out, struct dr_err *err)
+enum dr_code sieve_judge(struct sieve *s, const struct dr_archived_row *row,
+                         enum erasure_owner *out, struct dr_err *err)
 {
     struct erasure_item item = {
         .row = row, .fit = s->fit, .at = row->archived_at != 0 ? row->archived_at : s->origin.at};
@@ -376,6 +363,9 @@ static enum dr_code judge(struct sieve *s, const struct dr_archived_row *row,
     after.is_after = row->table->is_update;
     enum dr_code rc = DR_OK;
     *out = ERASURE_OTHER;
+    s->lacks_mask = false;
+    s->cleared.value = nullptr;
+    erasure_changes_clear(&s->changes);
     for (const struct tombstones *m = s->list; rc == DR_OK && m != nullptr; m = m->next) {
         DR_EACH_PLACE (place, m->nearby) {
             if (*out != ERASURE_THEIRS && place->action != ERASURE_KEEP &&
@@ -393,8 +383,12 @@ static enum dr_code judge(struct sieve *s, const struct dr_archived_row *row,
         }
     }
     item.has_failed |= !join_file(s, row, out);
+    s->is_undecided = *out == ERASURE_SHARED;
+    if (*out == ERASURE_THEIRS && mask_row(s, &item)) {
+        *out = ERASURE_OTHER;
+    }
     if (*out != ERASURE_THEIRS && clear_mentions(s, &item) && *out == ERASURE_OTHER) {
-        list_row(&s->mentioning, row);
+        sieve_list_row(&s->mentioning, row);
     }
     if (after.is_after) {
         (void)clear_mentions(s, &after);
@@ -408,18 +402,18 @@ static enum dr_code rejects(void *arg, const struct dr_archived_row *row, bool *
                             struct dr_err *err)
 {
     enum erasure_owner owner = ERASURE_OTHER;
-    const enum dr_code rc = judge(arg, row, &owner, err);
+    const enum dr_code rc = sieve_judge(arg, row, &owner, err);
     *is_out = owner == ERASURE_THEIRS;
     return rc;
 }
 
 /* For a reader that may ask for chunks alone. Leaves everything selected. */
-static enum dr_code learn_files(struct sieve *s, struct dr_rows *rows, struct dr_err *err)
+enum dr_code sieve_learn_files(struct sieve *s, struct dr_rows *rows, struct dr_err *err)
 {
     for (uint32_t i = 0; i < dr_rows_table_count(rows); i++) {
         const struct dr_archived_table *table = dr_rows_table_at(rows, i);
         const struct dr_archived_row *row = nullptr;
-        if (dr_rows_find_attached(rows, table) == nullptr || !concerns(s, table)) {
+        if (dr_rows_find_attached(rows, table) == nullptr || !sieve_concerns(s, table)) {
             continue;
         }
         DR_TRY(dr_rows_select(rows, &(struct dr_rows_query){.table = table}, err));
@@ -453,256 +447,43 @@ enum dr_code dr_erasure_sift(struct dr_queue *q, const struct dr_op *op, struct 
         wanted.origin = origin_in_manifest(dr_rows_manifest(rows));
     }
     DR_TRY(dr_erasure_check_none_lost(q, err));
-    DR_TRY(create(wanted, &s, err));
+    DR_TRY(sieve_create(wanted, &s, err));
     if (s == nullptr) {
         return DR_OK;
     }
-    const enum dr_code rc = learn_files(s, rows, err);
-    dr_rows_sift(rows, (struct dr_rows_sieve){concerns, rejects, destroy, s});
+    const enum dr_code rc = sieve_learn_files(s, rows, err);
+    dr_rows_sift(rows, (struct dr_rows_sieve){sieve_concerns, rejects, sieve_destroy, s});
     return rc;
 }
 
-enum dr_code dr_erasure_find_final(struct dr_queue *q, const struct dr_op *op, int64_t due_id,
-                                   struct dr_rows_sieve *out, struct dr_err *err)
+enum dr_code dr_erasure_open_sieve(struct dr_queue *q, const struct dr_op *op,
+                                   struct dr_sieve_scope scope, struct dr_rows_sieve *out,
+                                   struct dr_err *err)
 {
-    const struct sieve wanted = {
-        .queue = q, .op = op, .origin.at = op->created_at, .is_only_final = true, .due_id = due_id};
+    const struct sieve wanted = {.queue = q, .op = op, .origin.at = op->created_at, .scope = scope};
     struct sieve *s = nullptr;
     *out = (struct dr_rows_sieve){};
     DR_TRY(dr_erasure_check_none_lost(q, err));
-    DR_TRY(create(wanted, &s, err));
-    if (s != nullptr) {
-        *out = (struct dr_rows_sieve){concerns, rejects, destroy, s};
-    }
-    return DR_OK;
-}
-
-/* ---- undoing ---- */
-
-static enum dr_code report(const struct dr_step_env *env, int64_t op_id,
-                           const struct erasure_listing *l, const char *what, const char *advice,
-                           struct dr_err *err)
-{
-    char note[DR_REASON_BYTES];
-    if (l->count == 0) {
+    DR_TRY(sieve_create(wanted, &s, err));
+    if (s == nullptr) {
         return DR_OK;
     }
-    (void)snprintf(note, sizeof note, "%s: %" PRIu64 ", such as %s. %s", what, l->count,
-                   dr_str_text(&l->first), advice);
-    if (env->undo->restore.mode == DR_RESTORE_COMPARE) { /* shown before the confirmation */
-        (void)json_array_append_new(env->undo->restore.differences,
-                                    json_pack("{s:s, s:s}", "kind", "erasure", "warning", note));
-    }
-    return env->undo->restore.mode == DR_RESTORE_WRITE
-               ? dr_queue_note(env->queue, op_id, DR_NOTE_PLAIN, note, err)
-               : DR_OK;
+    *out = (struct dr_rows_sieve){sieve_concerns, rejects, sieve_destroy, s};
+    return scope.masks_rows ? erasure_changes_load_keys(&s->changes, q, op, s->list, err) : DR_OK;
 }
 
-/* The user knows an erasure by its own number, and not by those of its parts. */
-static enum dr_code report_all(const struct sieve *s, const struct dr_step_env *env,
-                               struct dr_err *err)
+struct dr_sieve_finding dr_erasure_sieve_finding(const struct dr_rows_sieve *sieve)
 {
-    const int64_t op_id =
-        env->undo->choice == nullptr && s->own.op_id != 0 ? s->own.op_id : env->undo->op_id;
-    DR_TRY(report(env, op_id, &s->shared,
-                  "items that stay in the archive, because they belong to both an "
-                  "erased person and somebody else",
-                  "Copy them with drover restore --into", err));
-    return report(env, op_id, &s->mentioning,
-                  "archived items that can only come back without their reference to an "
-                  "erased person",
-                  "To keep it, that erasure must be rolled back first", err);
+    const struct sieve *s = sieve->arg;
+    return (struct dr_sieve_finding){.is_undecided = s->is_undecided,
+                                     .lacks_mask = s->lacks_mask,
+                                     .changed = s->changes.column,
+                                     .changed_count = s->changes.count,
+                                     .document =
+                                         s->cleared.value != nullptr ? &s->cleared : nullptr};
 }
 
-/* An erasure that came after a migration knows the table by its new name. */
-static void follow_rename(const struct sieve *s, const struct dr_archived_table *table)
+const struct tombstones *dr_erasure_sieve_marks(const struct dr_rows_sieve *sieve)
 {
-    struct dr_archived_table today = *table;
-    const char *name = table->shape.schema == nullptr
-                           ? nullptr
-                           : dr_fit_table_name(&(struct dr_fit_location){
-                                 s->fit, table->shape.schema, table->shape.table, nullptr});
-    for (const struct tombstones *m = s->list; name != nullptr && m != nullptr; m = m->next) {
-        DR_EACH_PLACE (place, m->nearby) {
-            today.shape.table = name;
-            const bool is_named = erasure_place_has_table(place, &today);
-            today.shape.table = strchr(name, '.') != nullptr ? strchr(name, '.') + 1 : name;
-            if (is_named || erasure_place_has_table(place, &today)) {
-                erasure_place_add_alias(m->arena, place, table->shown);
-            }
-        }
-    }
-}
-
-static enum dr_code list_rejected(struct sieve *s, struct dr_rows *rows, struct dr_choice *out,
-                                  struct dr_err *err)
-{
-    const struct dr_archived_row *row = nullptr;
-    bool is_concerned = false;
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; i < dr_rows_table_count(rows); i++) {
-        follow_rename(s, dr_rows_table_at(rows, i));
-        is_concerned = is_concerned || concerns(s, dr_rows_table_at(rows, i));
-    }
-    while (is_concerned && rc == DR_OK && (rc = dr_rows_next(rows, &row, err)) == DR_OK &&
-           row != nullptr) {
-        const struct dr_archived_position *at = &row->position;
-        enum erasure_owner owner = ERASURE_OTHER;
-        s->has_damage |= dr_rows_is_attached(row->table) && dr_rows_gaps(rows).damaged_frames > 0;
-        rc = at->part <= 1 ? judge(s, row, &owner, err) : DR_OK;
-        const bool is_listed = owner == ERASURE_SHARED && !s->is_copy;
-        if (is_listed) {
-            list_row(&s->shared, row);
-        }
-        DR_TRY(rc);
-        if (owner == ERASURE_THEIRS || is_listed) {
-            dr_choice_add_item(out, at->step_id, at->frame, at->item);
-        }
-    }
-    return rc;
-}
-
-static void add_columns(const struct erasure_fields *paths, struct dr_str *out)
-{
-    DR_EACH_FIELD (f, paths) {
-        dr_str_addf(out, "\"%s\" \"%.*s\" ", f->path, (int)strcspn(f->path, "."), f->path);
-    }
-}
-
-static void list_personal(const struct sieve *s, struct dr_str *out)
-{
-    dr_str_clear(out);
-    for (const struct tombstones *m = s->list; m != nullptr; m = m->next) {
-        DR_EACH_PLACE (place, m->nearby) {
-            add_columns(place->match, out);
-            add_columns(place->clears, out);
-        }
-    }
-}
-
-enum dr_code dr_erasure_check_none_lost(struct dr_queue *q, struct dr_err *err)
-{
-    char count[DR_ERR_BYTES] = "";
-    DR_TRY(dr_queue_policy_fact(q, DR_FACT_LOST_ERASURES, count, err));
-    return count[0] == '\0' || count[0] == '0'
-               ? DR_OK
-               : dr_fail(err, DR_REFUSED,
-                         "the state has gone back in time and lost erasures, so this could bring "
-                         "erased people back; use drover subject import, or repeat them and run "
-                         "drover health --recover --yes");
-}
-
-/* Version 0.3 erased the chunks in steps of their own. */
-static enum dr_code learn_files_of_other_steps(struct sieve *s, const struct dr_step_env *env,
-                                               const struct dr_rows *own, struct dr_err *err)
-{
-    struct dr_rows *rows = nullptr;
-    if (dr_rows_table_count(own) != 1 || !dr_rows_is_attached(dr_rows_table_at(own, 0))) {
-        return DR_OK;
-    }
-    DR_TRY(dr_archive_view_open_whole(env->queue, s->op, &rows, err));
-    const enum dr_code rc = learn_files(s, rows, err);
-    s->mentioning.count = 0;
-    dr_rows_close(rows);
-    return rc;
-}
-
-static enum dr_code sift_rows(struct sieve *s, const struct dr_step_env *env, struct dr_rows *rows,
-                              struct dr_choice *out, struct dr_err *err)
-{
-    DR_AUTO(json) json_t *aliases = json_object(); /* they may have moved since the erasure */
-    for (const struct tombstones *m = s->list; m != nullptr; m = m->next) {
-        DR_TRY(
-            dr_erasure_find_aliases(s->queue, s->op->store_url, aliases, m->arena, m->nearby, err));
-    }
-    DR_TRY(learn_files_of_other_steps(s, env, rows, err));
-    dr_rows_name_store(rows, s->op->store_url);
-    s->mentions = json_object();
-    s->fit = env->undo->restore.fit;
-    s->into = env->undo->choice != nullptr ? env->undo->choice->aim.table : nullptr;
-    s->is_copy = env->undo->choice != nullptr && env->undo->choice->aim.is_copy;
-    list_personal(s, &env->undo->personal);
-    DR_TRY(list_rejected(s, rows, out, err));
-    return report_all(s, env, err);
-}
-
-static enum dr_code sift_step(const struct dr_step_env *env, const struct dr_lease *l,
-                              struct dr_choice *out, struct dr_err *err)
-{
-    const struct dr_archive_object known = {.id = l->step_id,
-                                            .bytes = l->checkpoint.archive_bytes,
-                                            .frames = l->checkpoint.archive_frames};
-    struct dr_rows *rows = nullptr;
-    struct sieve *s = nullptr;
-    struct dr_op op;
-    bool is_any = false;
-    if (env->queue == nullptr) {
-        return DR_OK;
-    }
-    DR_TRY(dr_erasure_check_none_lost(env->queue, err));
-    DR_TRY(dr_queue_has_erasures(env->queue, &is_any, err));
-    if (!is_any) {
-        return DR_OK;
-    }
-    DR_TRY(dr_queue_op(env->queue, l->op_id, &op, err));
-    DR_TRY(erasure_find_orphans(env, &op, &known, err));
-    DR_TRY(create(
-        (struct sieve){
-            .queue = env->queue, .op = &op, .origin.at = op.created_at, .lost = env->undo->lost},
-        &s, err));
-    enum dr_code rc = DR_OK;
-    if (s != nullptr && (rc = dr_rows_open_for_undo(&env->archive, &known, &rows, err)) == DR_OK) {
-        rc = sift_rows(s, env, rows, out, err);
-    }
-    json_decref(env->undo->restore.mentions);
-    env->undo->restore.mentions = json_incref(s != nullptr ? s->mentions : nullptr);
-    dr_rows_close(rows);
-    destroy(s);
-    return rc;
-}
-
-enum dr_code dr_erasure_find_left_out(const struct dr_step_env *env, const struct dr_lease *l,
-                                      struct dr_choice *out, struct dr_err *err)
-{
-    return env->undo->restore.mode == DR_RESTORE_COMPARE ? DR_OK : sift_step(env, l, out, err);
-}
-
-enum dr_code dr_erasure_warn(const struct dr_step_env *env, const struct dr_lease *l,
-                             struct dr_err *err)
-{
-    struct dr_choice left_out = {};
-    const enum dr_code rc =
-        l->checkpoint.archive_frames > 0 ? sift_step(env, l, &left_out, err) : DR_OK;
-    dr_choice_fini(&left_out);
-    return rc;
-}
-
-enum dr_code dr_erasure_count_left_out(const struct dr_step_env *env, const struct dr_lease *l,
-                                       uint64_t items, struct dr_err *err)
-{
-    struct dr_undo *undo = env->undo;
-    undo->left_out += items;
-    return env->queue == nullptr || undo->restore.mode != DR_RESTORE_WRITE ||
-                   (items == 0 && undo->round == 0)
-               ? DR_OK
-               : dr_queue_note_left_out(env->queue, undo->op_id, l->step_id, items, err);
-}
-
-void dr_erasure_clear_documents(const struct dr_step_env *env)
-{
-    const json_t *mentions = env->undo->restore.mentions;
-    uint8_t digest[DIGEST_BYTES];
-    for (uint64_t i = 0; json_object_size(mentions) > 0 && i < env->batch->count; i++) {
-        struct dr_item *item = &env->batch->item[i];
-        const json_t *paths = json_object_getn(
-            mentions, digest_of(item->value, item->value_len, digest), sizeof digest);
-        if (paths == nullptr) {
-            continue;
-        }
-        DR_AUTO(str) struct dr_str bson = {};
-        dr_document_ops(nullptr)->add_cleared(item->value, item->value_len, paths, &bson);
-        void *copy = dr_arena_alloc(env->batch->arena, bson.len);
-        item->value = memcpy(copy, bson.data, bson.len);
-        item->value_len = (uint32_t)bson.len;
-    }
+    return ((const struct sieve *)sieve->arg)->list;
 }

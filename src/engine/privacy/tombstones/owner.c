@@ -14,7 +14,7 @@ enum erasure_owner erasure_item_owner(struct erasure_item *item, const struct to
     if (!erasure_item_fits(item, m, place)) {
         return ERASURE_OTHER;
     }
-    if (own == ERASURE_NO_DISTANCE || place->erases_shared) {
+    if (own == ERASURE_NO_DISTANCE) {
         return ERASURE_THEIRS;
     }
     DR_EACH_PLACE (way, m->nearby) {
@@ -30,11 +30,29 @@ enum erasure_owner erasure_item_owner(struct erasure_item *item, const struct to
             other = way;
         }
     }
-    if (own < other->distance || (own == other->distance && place->action == ERASURE_KEEP)) {
+    const struct erasure_claim claim = {.is_nearer = own < other->distance,
+                                        .is_as_near = own == other->distance,
+                                        .is_kept = place->action == ERASURE_KEEP,
+                                        .erases_shared = place->erases_shared};
+    if (erasure_is_theirs(claim)) {
         return ERASURE_THEIRS;
     }
     /* If the record has no id of the person, the other id may be theirs. */
     const bool is_decided =
         place->keeps_shared || (other->distance < own && erasure_place_may_fit(other, m));
     return is_decided && !is_orphan ? ERASURE_OTHER : ERASURE_SHARED;
+}
+
+enum erasure_action erasure_item_action(struct erasure_item *item, const struct tombstones *list)
+{
+    enum erasure_action strongest = ERASURE_CLEAR;
+    for (const struct tombstones *m = list; m != nullptr; m = m->next) {
+        DR_EACH_PLACE (place, m->nearby) {
+            if (place->action != ERASURE_NO_ACTION && place->action < strongest &&
+                erasure_item_owner(item, list, m, place) == ERASURE_THEIRS) {
+                strongest = place->action;
+            }
+        }
+    }
+    return strongest == ERASURE_CLEAR ? ERASURE_NO_ACTION : strongest;
 }

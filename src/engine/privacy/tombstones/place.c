@@ -148,6 +148,7 @@ static struct erasure_place parse_place(struct dr_arena *a, const json_t *stored
     p.table = dr_json_get_text(stored, "table");
     p.key = dr_json_get_text(stored, "key");
     p.created = dr_json_get_text(stored, "created");
+    p.mask = json_object_get(stored, "mask");
 
     p.match = parse_fields(a, json_object_get(stored, "match"));
     p.gives = parse_fields(a, json_object_get(stored, "gives"));
@@ -279,6 +280,9 @@ static json_t *place_json(const struct erasure_place *p)
     put_names(&stored, "aliases", p->aliases);
     put_fields(&stored, "leads", p->leads);
     put_distance(&stored, p);
+    if (p->mask != nullptr) {
+        dr_json_put(&stored, "mask", json_deep_copy(p->mask));
+    }
     return stored;
 }
 

@@ -28,6 +28,19 @@ enum erasure_action {
 };
 constexpr int64_t ERASURE_NO_DISTANCE = INT64_MAX; /* the item has no other owner */
 
+/* What decides whose an item is that leads both to the erased people and to somebody else. */
+struct erasure_claim {
+    bool is_nearer, is_as_near; /* its reference to the people, compared with the other one */
+    bool is_kept;               /* the map leaves it as it is */
+    bool erases_shared;         /* by the map, or because its table only joins others */
+};
+
+/* The one rule for live rows, archives and cold tiers. */
+static inline bool erasure_is_theirs(struct erasure_claim c)
+{
+    return c.is_nearer || c.erases_shared || (c.is_as_near && c.is_kept);
+}
+
 /* What an older record lacks is zero, or ERASURE_NO_DISTANCE. */
 struct erasure_place {
     struct erasure_place *next;
@@ -37,6 +50,7 @@ struct erasure_place {
     struct erasure_names aliases; /* other names of the same data, or its name before a migration */
     const char *key;              /* the primary key, if that is one column */
     enum erasure_action action;
+    const json_t *mask; /* with MASK, of an SQL table: as in a job */
     /* Each must fit the template in `text`: {NAME} is a value of that identifier, * any text, ? any
      * byte, and \ quotes the next character. Keys and objects have the column "key". */
     struct erasure_fields *match;

@@ -150,3 +150,5 @@ enum erasure_owner {                 /* of several matches, the last of these co
 enum erasure_owner erasure_item_owner(struct erasure_item *item, const struct tombstones *list,
                                       const struct tombstones *m,
                                       const struct erasure_place *place);
+/* DELETE, MASK or KEEP if the item is theirs: the first of those that a place says. */
+enum erasure_action erasure_item_action(struct erasure_item *item, const struct tombstones *list);

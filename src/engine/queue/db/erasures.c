@@ -487,3 +487,30 @@ enum dr_code dr_queue_note_left_out(struct dr_queue *q, int64_t op_id, int64_t s
     DR_TRY(dr_q_int(&q->r, &before, 0, err, sql, "ii", op_id, step_id));
     return before == w.items ? DR_OK : dr_q_commit(q, run_left_out, &w, err);
 }
+
+enum dr_code dr_queue_next_to_scrub(struct dr_queue *q, int64_t after, int64_t erasures,
+                                    int64_t *op_id_out, struct dr_err *err)
+{
+    static const char sql[] =
+        "SELECT min(id) FROM operations WHERE id>? AND scrubbed_for<>? AND archive_expired=0 AND"
+        " archive_until<>0 AND ended_at<>0 AND created_at<=(SELECT max(final_at) FROM erasures)";
+    return dr_q_int(&q->r, op_id_out, 0, err, sql, "ii", after, erasures);
+}
+
+struct scrubbed {
+    int64_t op_id, erasures;
+};
+
+static enum dr_code run_note_scrubbed(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    const struct scrubbed *w = job->arg;
+    job->is_quiet = true;
+    return dr_q_run(&q->w, err, "UPDATE operations SET scrubbed_for=? WHERE id=?", "ii",
+                    w->erasures, w->op_id);
+}
+
+enum dr_code dr_queue_note_scrubbed(struct dr_queue *q, int64_t op_id, int64_t erasures,
+                                    struct dr_err *err)
+{
+    return dr_q_commit(q, run_note_scrubbed, &(struct scrubbed){op_id, erasures}, err);
+}

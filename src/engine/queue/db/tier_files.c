@@ -51,10 +51,10 @@ static void take_place(struct queue_statement *st, void *list)
 
 enum dr_code dr_queue_tier_places(struct dr_queue *q, json_t **out, struct dr_err *err)
 {
-    static const char sql[] =
-        "SELECT place, last_error, (SELECT count(*) FROM tier_files f WHERE"
-        " f.place=p.place AND state<>'live'),"
-        " CASE WHEN held_until>? THEN holder ELSE '' END FROM tier_places p ORDER BY place";
+    static const char sql[] = "SELECT place, last_error, (SELECT count(*) FROM tier_files f WHERE"
+                              " f.place=p.place AND state<>'live'),"
+                              " CASE WHEN held_until>? THEN holder ELSE '' END FROM tier_places p"
+                              " WHERE place<>'" DR_LOCK_OF_REWRITES "' ORDER BY place";
     *out = json_array();
     return dr_q_each(&q->r, take_place, out, err, sql, "i", dr_queue_now(q));
 }
@@ -360,6 +360,19 @@ enum dr_code dr_queue_tier_commit_swap(struct dr_queue *q, const struct dr_tier_
                                        const struct dr_tier_swap *swap, struct dr_err *err)
 {
     return dr_q_commit(q, run_commit_swap, &(struct place_work){.lock = lock, .swap = swap}, err);
+}
+
+static enum dr_code run_add_files(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    DR_TRY(run_begin_swap(q, job, err));
+    return run_commit_swap(q, job, err);
+}
+
+enum dr_code dr_queue_tier_add_files(struct dr_queue *q, const struct dr_tier_lock *lock,
+                                     const struct dr_tier_files *files, struct dr_err *err)
+{
+    const struct dr_tier_swap swap = {.added = files->at, .added_count = files->count};
+    return dr_q_commit(q, run_add_files, &(struct place_work){.lock = lock, .swap = &swap}, err);
 }
 
 static enum dr_code run_forget(struct dr_queue *q, struct queue_job *job, struct dr_err *err)

@@ -157,6 +157,30 @@ enum dr_code dr_queue_tier_settle(struct dr_queue *q, const struct dr_tier_op *s
     return dr_q_commit(q, run_settle, (void *)seen, err);
 }
 
+struct adoption {
+    int64_t op_id;
+    const char *facts;
+};
+
+/* An imported operation has no step for its tier, so its last one gets the clean-up. */
+static enum dr_code run_adopt(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    static const char sql[] =
+        "UPDATE tier_operations SET facts=?2, step_id=coalesce((SELECT max(id)"
+        " FROM steps WHERE " QUEUE_STEPS_OF_1 "), 0) WHERE op_id=?1";
+    const struct adoption *a = job->arg;
+    DR_TRY(dr_q_run(&q->w, err, sql, "is", a->op_id, a->facts));
+    return dr_q_fit_tier_archive(q, a->op_id, err);
+}
+
+enum dr_code dr_queue_tier_adopt(struct dr_queue *q, int64_t op_id, const json_t *facts,
+                                 struct dr_err *err)
+{
+    DR_AUTO(free) char *text = dr_json_text(facts);
+    return text == nullptr ? dr_fail_text(err)
+                           : dr_q_commit(q, run_adopt, &(struct adoption){op_id, text}, err);
+}
+
 /* ---- items that are in their table ---- */
 
 static void add_bits(const void *data, size_t bytes, struct dr_str *bits)

@@ -384,7 +384,8 @@ void family_choose(struct family_run *r)
     const uint64_t progress =
         r->walk.state == nullptr ? UINT64_MAX : family_state_progress(r->walk.state);
     if (family_ok(&r->db)) {
-        r->db.x.rc = dr_erasure_find_left_out(r->env, r->lease, &r->chosen.erased, &r->db.err);
+        r->db.x.rc =
+            dr_erasure_find_left_out(r->env, r->lease, r->reader, &r->chosen.erased, &r->db.err);
         r->restorer.restore.mentions = r->env->undo->restore.mentions;
     }
     if (choice_of(r) != nullptr) {

@@ -19,6 +19,7 @@
 #include "engine/queue/legal_holds.h"
 #include "engine/tier/tier.h"
 #include "jobs/subject_erase/check/check.h"
+#include "jobs/subject_erase/check/verdict.h"
 
 constexpr size_t WHEN_BYTES = 40;
 
@@ -46,11 +47,9 @@ struct certifier {
     json_t *tier_files;                  /* that may have the people, and cannot be written again */
     json_t *links;                       /* whose rows stay by a decision */
     json_t *unreviewed;                  /* borrowed from the command; or NULL */
-    size_t left_parents;                 /* so many rows of `found` come from the plan instead */
     bool has_tier;                       /* a cold tier may have the people */
-    bool has_copies;                     /* further ones are in the other copy of a reshard */
-    bool has_repeated;                   /* and further ones repeat a masked value */
-    json_int_t cleared, remaining, undecided;
+    struct subject_findings findings;
+    json_int_t cleared;
     uint64_t older_archives;
     dr_wall_ms older_until;
     struct dr_err *err;
@@ -100,8 +99,8 @@ static bool waits_for_held(const struct certifier *c, const json_t *step)
     return false;
 }
 
-/* Adds what the step has left to its place's "held", or to c->remaining, which makes the place
- * unverified. `last` is the step's newest child, or has the id 0. */
+/* Adds what the step has left to its place's "held", or to the remaining rows, which makes the
+ * place unverified. `last` is the step's newest child, or has the id 0. */
 static enum dr_code add_left(struct certifier *c, const json_t *step, int64_t step_id,
                              const struct dr_op *last)
 {
@@ -125,7 +124,7 @@ static enum dr_code add_left(struct certifier *c, const json_t *step, int64_t st
     if (remaining > 0 && waits_for_held(c, step)) {
         dr_json_increase(row, "held", remaining);
     } else if (remaining > 0) {
-        c->remaining += remaining;
+        c->findings.remaining += (uint64_t)remaining;
         (void)json_object_set(row, "verified", json_false());
     }
     return DR_OK;
@@ -219,8 +218,8 @@ static json_t *stores_json(const struct certifier *c)
 }
 
 /* Fills in what stays, and returns the reasons. A child is verified together with its root. Also
- * counts c->undecided. */
-static json_t *finish_places(struct certifier *c, json_int_t *unsearched_out)
+ * counts the places that are undecided or were not searched. */
+static json_t *finish_places(struct certifier *c)
 {
     json_t *reasons = json_array();
     for (size_t i = 0; i < json_array_size(c->sites); i++) {
@@ -254,7 +253,7 @@ static json_t *finish_places(struct certifier *c, json_int_t *unsearched_out)
         if (!is_searched || blocked > 0 || json_is_false(json_object_get(root, "verified"))) {
             (void)json_object_set(row, "verified", json_false());
         }
-        *unsearched_out += !is_searched;
+        c->findings.unsearched_places += !is_searched;
     }
     for (size_t i = 0; i < json_array_size(c->sites); i++) {
         const json_t *site = json_array_get(c->sites, i), *table = json_object_get(site, "table");
@@ -263,7 +262,7 @@ static json_t *finish_places(struct certifier *c, json_int_t *unsearched_out)
             shared > 0 && json_is_false(json_object_get(site, "keeps_shared"));
         json_t *row = json_array_get(c->places, i);
         dr_json_increase(row, "shared", shared);
-        c->undecided += is_undecided;
+        c->findings.undecided += is_undecided;
         if (is_undecided ||
             (table != nullptr && is_listed(c, json_object_get(site, "store"), table))) {
             (void)json_object_set(row, "verified", json_false());
@@ -278,110 +277,51 @@ static json_t *day_json(dr_wall_ms at)
     return json_stringn(dr_wall_text(at, when, sizeof when), strlen("2000-01-31"));
 }
 
-static const char *result_with_kept(const json_t *facts, bool is_all_email)
+/* Call it after finish_places. */
+static void count_findings(struct certifier *c)
 {
-    if (dr_json_get_integer(facts, "held") > 0) {
-        return "NOT COMPLETE. What is listed as held or kept still identifies the person. The "
-               "erasure stays open until the held items are erased.";
-    }
-    return is_all_email
-               ? "Erased, except what is listed as kept, which still holds the person's email."
-               : "Erased, except what is listed as kept, which still identifies the person.";
-}
-
-/* Why the certificate cannot say that the people are gone, or NULL. */
-static const char *doubt_of(const struct certifier *c, const json_t *facts)
-{
-    bool is_all_kept = true, is_all_email = true;
+    struct subject_findings *f = &c->findings;
     DR_JSON_EACH (row, c->found) {
-        is_all_kept = is_all_kept && dr_json_get_flag(row, "kept");
-        is_all_email =
-            is_all_email && strcmp(dr_json_get_text(row, "holds"), SUBJECT_ADDRESSES) == 0;
+        const bool is_address = dr_json_has_text(row, "holds", SUBJECT_ADDRESSES);
+        const bool is_kept = dr_json_get_flag(row, "kept");
+        f->stray_columns += !is_kept;
+        f->kept_addresses += is_kept && is_address;
+        f->kept_identifiers += is_kept && !is_address;
     }
-    if (c->remaining > 0) {
-        return "NOT VERIFIED. Rows remain, because other rows refer to them.";
+    DR_JSON_EACH (row, c->partly) {
+        const bool is_excused = dr_json_get_flag(row, "not_personal");
+        f->excused += is_excused;
+        f->sampled += !is_excused;
     }
-    if (dr_json_get_length(facts, "refused") > 0) {
-        return "NOT VERIFIED. Some lines of the request were refused, because their identifiers "
-               "lead to two people. Nothing was erased for those lines.";
+    DR_JSON_EACH (row, c->places) {
+        f->held += dr_json_get_count(row, "held");
+        f->items += dr_json_get_count(row, "deleted") + dr_json_get_count(row, "masked") +
+                    dr_json_get_count(row, "kept");
     }
-    if (dr_json_get_length(facts, "open_links") > 0) {
-        return "NOT VERIFIED. Rows stay because of open links: one has no decision, or its rows "
-               "keep a row of the person from being deleted. Settle them in the map, and erase "
-               "again.";
-    }
-    if (dr_json_get_integer(facts, "doubted") > 0) {
-        return "NOT VERIFIED. Items that were held may remain, because they were not found again, "
-               "or seem to be somebody else's now.";
-    }
-    if (c->left_parents > 0) {
-        return "NOT VERIFIED. Rows stay that look personal, and that were tied only to the "
-               "person's rows. Roll back, add their tables to the map or to \"not_personal\", and "
-               "erase again.";
-    }
-    if (c->has_copies) {
-        return "NOT VERIFIED. The other copy of a resharded collection still has the person's "
-               "points. Finish the reshard or roll it back, or delete that copy if the reshard was "
-               "stopped, and erase again.";
-    }
-    if (json_array_size(c->unreviewed) > 0) {
-        return "NOT VERIFIED. The map, or columns that touch the person, changed after the review. "
-               "Roll back, correct the map or list them under \"not_personal\", run drover subject "
-               "review, and erase again.";
-    }
-    if (c->has_repeated) {
-        return "NOT VERIFIED. Other columns repeat values that were masked. Roll back, mask them "
-               "too or list them under \"not_personal\", and erase again.";
-    }
-    if (json_array_size(c->tier_files) > 0) {
-        return DR_TIER_DOUBT;
-    }
-    if (!is_all_kept) {
-        return "NOT VERIFIED. A search afterwards still found the person's values. Unless those "
-               "items are somebody else's, add their columns to the map, give the person's earlier "
-               "addresses too, or refresh their materialized view, and erase again.";
-    }
-    if (json_array_size(c->unsearched) > 0) {
-        return "NOT VERIFIED EVERYWHERE. Some tables could not be searched afterwards, or wait for "
-               "a review of the map.";
-    }
-    for (size_t i = 0; i < json_array_size(c->partly); i++) {
-        if (json_is_false(json_object_get(json_array_get(c->partly, i), "not_personal"))) {
-            return "NOT VERIFIED EVERYWHERE. The free text of some tables was not searched in "
-                   "full. If it cannot name people, list those tables or columns under "
-                   "\"not_personal\".";
-        }
-    }
-    if (dr_json_get_integer(facts, "places_not_searched") > 0) {
-        return "NOT VERIFIED EVERYWHERE. Some places need an identity that the request lacked. "
-               "The others were erased, and a second search found nothing more in them.";
-    }
-    if (c->undecided > 0) {
-        return "NOT VERIFIED. Items stay that also belong to somebody else. Give their places "
-               "\"shared\" in the map, and erase again.";
-    }
-    return json_array_size(c->found) > 0 ? result_with_kept(facts, is_all_email) : nullptr;
+    f->unreviewed = json_array_size(c->unreviewed);
+    f->tier_files = json_array_size(c->tier_files);
+    f->unsearched = json_array_size(c->unsearched);
 }
 
-static const char *result_of(const json_t *facts)
+/* What the plan has found. A plan of an older release lacks some members. */
+static struct subject_findings read_findings(const json_t *command)
 {
-    if (dr_json_get_integer(facts, "held") > 0) {
-        return "Verified, except for items under a legal hold. The erasure stays open for them.";
-    }
-    if (dr_json_get_length(facts, "unmasked") > 0 && !dr_json_get_flag(facts, "schema_reviewed")) {
-        return "Verified, except what is listed as kept or unmasked. Nobody has reviewed whether "
-               "the unmasked columns are personal.";
-    }
-    if (dr_json_get_length(facts, "partly_searched") > 0) {
-        return "Verified, except what is listed as kept, and free text that the map "
-               "calls not personal.";
-    }
-    return dr_json_get_integer(facts, "deleted") + dr_json_get_integer(facts, "masked") +
-                       dr_json_get_integer(facts, "kept") ==
-                   0
-               ? "Verified. Two searches found nothing to erase in any place of the map."
-               : "Verified. A second search found nothing more in any place of the map, except "
-                 "what is listed as kept.";
+    const json_t *finish = json_object_get(command, SUBJECT_KEY_FINISH);
+    const uint64_t people = dr_json_get_count(command, "people");
+    const uint64_t refused = dr_json_get_length(command, SUBJECT_KEY_REFUSED);
+    const uint64_t known = dr_json_get_count(command, "found") + refused;
+    const bool is_reviewed = dr_json_get_flag(command, "schema_reviewed");
+    return (struct subject_findings){
+        .refused_lines = refused,
+        .open_links =
+            dr_json_get_length(json_object_get(command, SUBJECT_KEY_LINKS), SUBJECT_KEY_OPEN_LINKS),
+        .doubted = dr_json_get_count(finish, SUBJECT_KEY_DOUBTED),
+        .left_parents = dr_json_get_length(command, SUBJECT_KEY_PARENTS),
+        .left_copies = dr_json_get_length(command, SUBJECT_KEY_COPIES),
+        .repeated = dr_json_get_length(command, SUBJECT_KEY_REPEATED),
+        .unmasked = is_reviewed ? 0 : dr_json_get_length(command, "unmasked"),
+        .people = people,
+        .people_missing = finish == nullptr && people > known ? people - known : 0};
 }
 
 static json_t *positions_json(const json_t *positions)
@@ -415,14 +355,28 @@ static json_t *list_reached(const struct certifier *c)
     return places;
 }
 
+static void add_tier(const struct certifier *c, const json_t *command, json_t **facts)
+{
+    if (c->has_tier) {
+        dr_json_put(facts, "cold_tier",
+                    json_string("the map applies to its files when the erasure becomes final"));
+    }
+    if (dr_json_get_length(command, "tier_rows") > 0) {
+        dr_json_put(facts, "tier_rows", dr_json_share(command, "tier_rows"));
+    }
+    if (json_array_size(c->tier_files) > 0) {
+        dr_json_put(facts, "tier_files", json_incref(c->tier_files));
+    }
+}
+
 /* Completes c->places, and appends c->links to the command's own list of links. Call it once. */
 static json_t *facts_json(struct certifier *c, const json_t *command,
                           const struct dr_erasure *record)
 {
     char when[WHEN_BYTES];
     const dr_wall_ms now = dr_wall_now();
-    json_int_t unsearched = 0;
-    json_t *reasons = finish_places(c, &unsearched);
+    DR_AUTO(str) struct dr_str result = {};
+    json_t *reasons = finish_places(c);
     json_t *facts = json_pack(
         "{s:n, s:I, s:O, s:O, s:O, s:o, s:o, s:s, s:o}", "result", "operation",
         (json_int_t)c->lease->op_id, "note", json_object_get(command, "note"), "people",
@@ -438,15 +392,16 @@ static json_t *facts_json(struct certifier *c, const json_t *command,
         dr_json_put(&facts, counts[n], json_integer(sum));
     }
     dr_json_put(&facts, "references_cleared", json_integer(c->cleared));
-    dr_json_put(&facts, "remaining", json_integer(c->remaining));
-    dr_json_put(&facts, "places_not_searched", json_integer(unsearched));
+    dr_json_put(&facts, "remaining", json_integer((json_int_t)c->findings.remaining));
+    dr_json_put(&facts, "places_not_searched",
+                json_integer((json_int_t)c->findings.unsearched_places));
     dr_json_put(&facts, "older_archives", json_integer((json_int_t)c->older_archives));
     dr_json_put(&facts, "older_archives_until",
                 c->older_until > 0 ? day_json(c->older_until) : json_null());
     dr_json_put(&facts, "others", json_integer(dr_json_get_integer(command, "others")));
-    dr_json_put(&facts, "refused", positions_json(json_object_get(command, "refused")));
-    (void)json_object_update(facts, json_object_get(command, "finish"));
-    (void)json_object_update(facts, json_object_get(command, "link_facts"));
+    dr_json_put(&facts, "refused", positions_json(json_object_get(command, SUBJECT_KEY_REFUSED)));
+    (void)json_object_update(facts, json_object_get(command, SUBJECT_KEY_FINISH));
+    (void)json_object_update(facts, json_object_get(command, SUBJECT_KEY_LINKS));
     (void)json_array_extend(json_object_get(facts, "links"), c->links);
     mark_unverified(c->places, json_object_get(facts, "not_found_again"));
     if (dr_json_get_integer(facts, "held") > 0) {
@@ -455,29 +410,24 @@ static json_t *facts_json(struct certifier *c, const json_t *command,
                     json_sprintf("drover subject replay --finish %lld",
                                  first != 0 ? first : c->lease->op_id));
     }
-    const char *doubt = doubt_of(c, facts);
-    dr_json_put(&facts, "verified", json_boolean(doubt == nullptr));
+    count_findings(c);
+    if (c->findings.people_missing > 0) {
+        dr_json_put(&facts, "people_missing", json_integer((json_int_t)c->findings.people_missing));
+    }
+    dr_json_put(&facts, "verified", json_boolean(subject_judge(&c->findings, &result)));
     dr_json_put(&facts, "schema_reviewed",
                 json_boolean(dr_json_get_flag(command, "schema_reviewed")));
     dr_json_put(&facts, "still_found", json_incref(c->found));
     dr_json_put(&facts, "not_searched", json_incref(c->unsearched));
     dr_json_put(&facts, "partly_searched", json_incref(c->partly));
     (void)json_object_set(facts, "unreviewed", c->unreviewed);
-    if (c->has_tier) {
-        dr_json_put(
-            &facts, "cold_tier",
-            json_string(
-                "its files are written again without the person when the erasure becomes final"));
-    }
-    if (json_array_size(c->tier_files) > 0) {
-        dr_json_put(&facts, "tier_files", json_incref(c->tier_files));
-    }
+    add_tier(c, command, &facts);
     (void)json_object_set(facts, "changed", json_object_get(command, "changed"));
     (void)json_object_set(facts, "unmasked", json_object_get(command, "unmasked"));
     dr_json_put(&facts, "stores", stores_json(c));
     dr_json_put(&facts, "places", list_reached(c));
     dr_json_put(&facts, "reasons", reasons);
-    dr_json_put(&facts, "result", json_string(doubt != nullptr ? doubt : result_of(facts)));
+    dr_json_put(&facts, "result", json_string(dr_str_text(&result)));
     dr_outside_certify(facts, command);
     return facts;
 }
@@ -512,14 +462,11 @@ static enum dr_code certify(struct certifier *c, const json_t *command)
         dr_json_push(&c->places,
                      row_json(dr_json_get_text(site, "place"), dr_json_get_text(site, "store")));
     }
-    json_t *parents = json_object_get(command, "left_parents");
-    c->left_parents = json_array_size(parents);
-    push_all(&c->unsearched, json_object_get(command, "not_searched"));
-    push_all(&c->found, parents);
-    push_all(&c->found, json_object_get(command, "left_copies"));
-    c->has_copies = json_array_size(c->found) > c->left_parents;
-    push_all(&c->found, json_object_get(command, "left_repeated"));
-    c->has_repeated = dr_json_get_length(command, "left_repeated") > 0;
+    c->findings = read_findings(command);
+    push_all(&c->unsearched, json_object_get(command, SUBJECT_KEY_UNSEARCHED));
+    push_all(&c->found, json_object_get(command, SUBJECT_KEY_PARENTS));
+    push_all(&c->found, json_object_get(command, SUBJECT_KEY_COPIES));
+    push_all(&c->found, json_object_get(command, SUBJECT_KEY_REPEATED));
     if (c->places == nullptr || c->found == nullptr || c->unsearched == nullptr) {
         return dr_fail_text(c->err);
     }
@@ -533,6 +480,7 @@ static enum dr_code certify(struct certifier *c, const json_t *command)
     DR_TRY(
         dr_erasure_older_archives(c->queue, &record, &c->older_archives, &c->older_until, c->err));
     DR_TRY(dr_tier_find_unerasable(c->queue, &record, &c->tier_files, &c->has_tier, c->err));
+    c->findings.is_complete = true;
     DR_AUTO(json) json_t *facts = facts_json(c, command, &record);
     if (dr_json_get_count(facts, "held") > 0 && json_object_get(command, "job") != nullptr) {
         DR_TRY(save_job(c->queue, c->lease, json_object_get(command, "job"), c->err));
@@ -546,12 +494,12 @@ static enum dr_code certify(struct certifier *c, const json_t *command)
                           ? dr_fail_text(c->err)
                           : dr_certificate_write(c->queue, c->lease->op_id, facts, c->err);
     dr_fault_point("subject.certified");
-    return rc != DR_OK || c->remaining == 0
+    return rc != DR_OK || c->findings.remaining == 0
                ? rc
                : dr_fail(c->err, DR_CONFLICT,
-                         "%" JSON_INTEGER_FORMAT " rows remain, because other rows refer to them "
+                         "%" PRIu64 " rows remain, because other rows refer to them "
                          "or they could not be put back; stop this operation and erase again",
-                         c->remaining);
+                         c->findings.remaining);
 }
 
 enum dr_code subject_certify(struct dr_queue *q, const struct dr_lease *lease,

@@ -15,7 +15,23 @@ enum dr_code subject_verify(json_t *command, json_t **out, struct dr_err *err);
 /* address.c: whether the text contains an address that is a key of `set`. */
 bool subject_has_address(const json_t *set, const char *text);
 
+/* archives.c: searches the older archives and cold tiers of such a command's store, as they will be
+ * when the erasure is final, and adds to the lists of `result`. Blocks. */
+enum dr_code subject_verify_archives(struct dr_queue *q, const json_t *command, json_t *result,
+                                     struct dr_err *err);
+
 /* ---- certificate.c ---- */
+
+/* The members of its command that count against the verdict. A misspelt one would read as empty. */
+#define SUBJECT_KEY_REFUSED "refused"
+#define SUBJECT_KEY_LINKS "link_facts"
+#define SUBJECT_KEY_OPEN_LINKS "open_links"
+#define SUBJECT_KEY_FINISH "finish"
+#define SUBJECT_KEY_DOUBTED "doubted"
+#define SUBJECT_KEY_PARENTS "left_parents"
+#define SUBJECT_KEY_COPIES "left_copies"
+#define SUBJECT_KEY_REPEATED "left_repeated"
+#define SUBJECT_KEY_UNSEARCHED "not_searched"
 
 constexpr size_t SUBJECT_NAME_BYTES = 96;
 struct dr_lease;

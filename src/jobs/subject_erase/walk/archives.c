@@ -8,6 +8,7 @@
 #include "data/warning.h"
 #include "engine/privacy/erasure/erasure.h"
 #include "engine/privacy/erasure/recall.h"
+#include "jobs/subject_erase/walk/former.h"
 #include "jobs/subject_erase/walk/search.h"
 
 constexpr int64_t ZONE_AHEAD_S_MAX = 14 * 3600;
@@ -163,6 +164,10 @@ struct dr_erasure_record subject_archives_record(struct subject_search *s,
         DR_AUTO(json) json_t *answers = json_object();
         s->rc = dr_erasure_find_aliases(a->queue, nullptr, answers, s->arena, s->recorded, &s->err);
     }
+    if (subject_ok(s) && a->queue != nullptr && a->former == nullptr) {
+        subject_former_find(s, a, &record);
+    }
+    subject_former_add_places(s, a);
     add_learned(&record, a);
     return record;
 }
@@ -287,6 +292,7 @@ static void ask_archives(struct subject_search *s, struct dr_queue *q, struct su
     dr_wall_ms oldest = 0;
     s->rc = dr_erasure_oldest_archive(q, &oldest, &s->err);
     if (oldest == 0) {
+        a->former = a->former != nullptr ? a->former : json_object();
         return;
     }
     DR_AUTO(erasure_record) struct dr_erasure_record record = subject_archives_record(s, a);
@@ -412,6 +418,8 @@ void subject_archives_fini(struct subject_search *s, struct subject_archives *a)
     s->archived_shared = nullptr;
     dr_erasure_record_fini(&a->learned);
     json_decref(a->recalled);
+    json_decref(a->former);
+    json_decref(a->unclear);
     dr_str_fini(&s->updated);
     json_decref(a->databases);
 }

@@ -63,10 +63,10 @@ static bool must_withhold(const struct subject_search *s, const struct subject_s
     if (s->wants_items) {
         return !is_also_own || (sharing == DR_SUBJECT_UNDECIDED && !is_join);
     }
-    if (sharing == DR_SUBJECT_SHARED_ERASE || is_join) {
-        return false;
-    }
-    return site->action != DR_SUBJECT_KEEP || !is_also_own;
+    return !erasure_is_theirs(
+        (struct erasure_claim){.is_as_near = is_also_own,
+                               .is_kept = site->action == DR_SUBJECT_KEEP,
+                               .erases_shared = subject_erases_shared(sharing, site->table)});
 }
 
 /* ---- guests ---- */

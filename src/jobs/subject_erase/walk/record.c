@@ -230,7 +230,7 @@ static void add_link(struct recorder *r, const struct subject_link *l)
         place->needs_parent = l->is_declared && !l->is_mention && is_deleted;
     }
     if (l->child != nullptr) {
-        place->erases_shared = l->sharing == DR_SUBJECT_SHARED_ERASE && !s->wants_items;
+        place->erases_shared = subject_erases_shared(l->sharing, l->table) && !s->wants_items;
         place->keeps_shared &= l->sharing == DR_SUBJECT_SHARED_KEEP;
         add_gatherers(r, l->child, *place);
     }

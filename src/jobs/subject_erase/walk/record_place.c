@@ -273,6 +273,9 @@ static void set_action(struct dr_arena *a, const struct subject_site *site, stru
     if (p->action == ERASURE_DELETE && site->table != nullptr) {
         p->unique = list_unique(a, site);
     }
+    if (p->action == ERASURE_MASK && site->table != nullptr) {
+        p->mask = site->place->mask;
+    }
 }
 
 struct erasure_place *record_add_place(struct recorder *r, const struct subject_site *site,
@@ -307,7 +310,7 @@ struct erasure_place *record_add_place(struct recorder *r, const struct subject_
     r->names = (struct erasure_names){};
     r->paths = (struct erasure_names){};
     /* An access report must not follow other people's archived rows, whatever the map erases. */
-    p.erases_shared = site->sharing == DR_SUBJECT_SHARED_ERASE && !s->wants_items;
+    p.erases_shared = subject_erases_shared(site->sharing, t) && !s->wants_items;
     p.keeps_shared = site->sharing == DR_SUBJECT_SHARED_KEEP && !s->wants_items;
     return erasure_places_add(r->arena, &s->recorded, p);
 }

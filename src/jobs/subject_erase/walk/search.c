@@ -610,6 +610,7 @@ void subject_search_fini(struct subject_search *s)
     json_decref(s->sent);
     json_decref(s->vacated);
     json_decref(s->completed);
+    json_decref(s->former_masks);
     json_decref(s->shared_values);
     json_decref(s->usable);
     dr_set_fini(&s->touched);

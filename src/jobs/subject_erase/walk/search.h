@@ -199,6 +199,7 @@ struct subject_search {
     json_t *vacated;        /* {OUTSIDE PLACE: [SELECTION]} that must be empty before a call */
     json_t *decided_links, *open_links, *unused_identities; /* rows of the certificate */
     json_t *taken_identities; /* {FOLDED: {"identity", "value"}} that somebody else has too */
+    json_t *former_masks;     /* owns those of the recorded places with older names; or NULL */
     json_t *masks;            /* owns those of the sites that clear mentions */
     json_t *unsearched;       /* rows of the certificate's "not_searched" */
 
@@ -586,6 +587,14 @@ bool subject_key_has_column(const struct dr_sql_table *t, const struct dr_sql_fo
 bool subject_is_same_columns(const struct dr_sql_table *t, const struct dr_sql_foreign_key *a,
                              const struct dr_sql_foreign_key *b);
 bool subject_only_joins(const struct dr_sql_table *t); /* accepts NULL */
+
+/* Whether the table's rows go even if they are also somebody else's. */
+static inline bool subject_erases_shared(enum dr_subject_sharing sharing,
+                                         const struct dr_sql_table *t)
+{
+    return sharing == DR_SUBJECT_SHARED_ERASE || subject_only_joins(t);
+}
+
 bool subject_names_guests(const struct subject_search *s, const struct subject_site *site,
                           const struct dr_subject_lookup *l);
 /* Whether its mask only writes NULL, and nothing else says that its items are the person's. */
@@ -728,6 +737,7 @@ struct subject_archives {
     json_t *databases;                /* their ids, by URL */
     struct dr_erasure_record learned; /* only shared, reused, unowned and former */
     json_t *recalled;                 /* for subject_search.recalled */
+    json_t *former, *unclear;         /* see former.c */
     struct dr_recall *undoable;       /* the erasures that can still be rolled back */
 };
 /* Runs a search that keeps its connections, and repeats it if archives know more. `q` may be NULL.

@@ -8,3 +8,5 @@ ALTER TABLE operations DROP COLUMN is_uid_used;
 ALTER TABLE operations ADD COLUMN has_literals INTEGER NOT NULL DEFAULT 1;
 CREATE INDEX operations_with_literals ON operations(id) WHERE has_literals = 1 AND atomic = 0
     AND (archive_expired = 1 OR (archive_days = 0 AND wish <> {wish_stop}));
+-- dr_queue_tier_erasures, when erased people were last taken out of the archive.
+ALTER TABLE operations ADD COLUMN scrubbed_for INTEGER NOT NULL DEFAULT 0;
