@@ -19,7 +19,7 @@
 /* The copy ends where the text does, so that ASan sees a read beyond it. */
 static bool convert(enum parquet_kind kind, const char *text, size_t length, uint64_t *bits_out)
 {
-    const struct parquet_type type = {kind, .precision = 4, .scale = 2, .parses_text = true};
+    const struct parquet_type type = {kind, .precision = 4, .scale = 2, .notation = PARQUET_AS_FLOAT};
     void *copy = dr_memdup(text, length);
     const struct dr_value value = {DR_V_TEXT, .data = copy, .len = length};
     struct parquet_value converted;

@@ -20,7 +20,7 @@ POSTGRES = [
     ("smallint", "INTEGER", "-32768", "32767", "0"),
     ("integer", "INTEGER", "-2147483648", "2147483647"),
     ("bigint", "BIGINT", "-9223372036854775808", "9223372036854775807"),
-    ("small", "BIGINT", "-7"),
+    ("small", "INTEGER", "-7"),
     ("boolean", "BOOLEAN", "true", "false", "true"),
     ("numeric(10,2)", "DECIMAL(10,2)", "-99999999.99", "0.01", "0", "1.5"),
     ("numeric(18,0)", "DECIMAL(18,0)", "999999999999999999", "-999999999999999999"),
@@ -29,12 +29,13 @@ POSTGRES = [
     ("numeric(3,-2)", "DECIMAL(5,0)", "99900", "-100"),
     ("numeric(2,5)", "DECIMAL(5,5)", "0.00099"),
     ("numeric(78,0)", "DECIMAL(38,0)", "9" * 38),
-    ("numeric(78,0)", "VARCHAR", "1", "1" + "0" * 38),
-    ("numeric(10,2)", "VARCHAR", "1.5", "'NaN'"),
+    ("numeric(78,0)", "DOUBLE", "1", "1" + "0" * 38),
+    ("numeric(78,0)", "VARCHAR", "1", "1" * 39),
+    ("numeric(10,2)", "DOUBLE", "1.5", "'NaN'"),
     ("numeric", "DECIMAL(38,18)", "1.50", "-12345678901234567890.123456789012345678", "100"),
-    ("numeric", "VARCHAR", "1", "1e-19"),
-    ("numeric", "VARCHAR", "'Infinity'", "'-Infinity'", "1e100"),
-    ("price", "DECIMAL(38,18)", "12.34"),
+    ("numeric", "DECIMAL(38,20)", "1", "1e-19"),
+    ("numeric", "DOUBLE", "'Infinity'", "'-Infinity'", "1e100"),
+    ("price", "DECIMAL(8,2)", "12.34"),
     ("real", "FLOAT", "0.1", "'-0'", "3.4028235e38", "1e-45", "'NaN'", "'-Infinity'"),
     ("double precision", "DOUBLE", "0.30000000000000004", "'-0'", "1.7976931348623157e308", "5e-324", "'NaN'",
      "'Infinity'"),
@@ -203,6 +204,12 @@ SESSION = {"postgres": "SET timezone = 'UTC'; SET lc_monetary = 'C';", "sqlite":
 
 def columns_of(kind):
     return [Column(f"c{i}", line[0], line[1], line[2:]) for i, line in enumerate(TYPES[kind])]
+
+
+def with_numbers(columns):
+    """Money and bits are numbers in Parquet, though the other formats have them as text or bytes."""
+    numbers = {"money": "DECIMAL(19,2)", "bit(1)": "BIGINT", "bit(4)": "BIGINT", "bit(64)": "UBIGINT"}
+    return [column._replace(parquet=numbers.get(column.declared, column.parquet)) for column in columns]
 
 
 def create(site, table, columns):

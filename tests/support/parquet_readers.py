@@ -79,7 +79,7 @@ def postgres_form(column):
     if kind in TIMES:
         days = f"CASE WHEN isfinite({name}) THEN ({name} - '1970-01-01')::text ELSE {name}::text END"
         return days if kind == "DATE" else f"(extract(epoch FROM {name}) * 1000000)::text"
-    return f"{name}::text"
+    return name + {"money": "::numeric", "bit(4)": "::bigint"}.get(column.declared, "") + "::text"
 
 
 def innodb_form(column):
@@ -91,13 +91,15 @@ def innodb_form(column):
     since_1970 = f"TIMESTAMPDIFF(MICROSECOND, '1970-01-01', {name})"
     forms = {"DATE": f"DATEDIFF({name}, '1970-01-01')", "TIMESTAMP": since_1970, INSTANT: since_1970,
              "TIME": f"FLOOR(TIME_TO_SEC({name})) * 1000000 + MICROSECOND({name})", "FLOAT": f"CAST({name} AS DOUBLE)"}
-    return f"CAST({forms.get(kind, name)} AS CHAR)"
+    return f"CAST({forms.get(kind, name)}{' + 0' * column.declared.startswith('bit(')} AS CHAR)"
 
 
 def sqlite_form(column):
     name = column.name
     if column.parquet in BYTES:
         return f"iif({name} IS NULL, NULL, hex({name}))"
+    if column.parquet in TIMES:
+        return f"unixepoch({name}, 'auto') {'/ 86400' if column.parquet == 'DATE' else '* 1000000'}"
     return f"nullif(quote({name}), 'NULL')"
 
 

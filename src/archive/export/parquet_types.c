@@ -11,7 +11,7 @@
 #include "base/words.h"
 
 constexpr int CANDIDATES_MAX = 3;
-constexpr int WIDE_SCALE = 18; /* of a decimal whose declaration Parquet's readers cannot follow */
+constexpr int MONEY_DIGITS = 19;
 
 struct choice {
     struct parquet_type candidate[CANDIDATES_MAX]; /* STRING and then BINARY follow them */
@@ -22,6 +22,9 @@ struct choice {
     bool trusts_text; /* every text that the engine gives for this type fits */
     bool is_loose;    /* its values may be of any class */
     bool is_untyped;  /* and nothing is declared: without any value it is STRING */
+    enum parquet_notation notation;
+    bool has_open_scale; /* the first candidate is a decimal whose scale may follow the values */
+    struct parquet_extent extent;
 };
 
 /* ---- candidates ---- */
@@ -29,7 +32,7 @@ struct choice {
 static void offer(struct choice *c, enum parquet_kind kind)
 {
     assert(c->count < CANDIDATES_MAX);
-    c->candidate[c->count++] = (struct parquet_type){.kind = kind};
+    c->candidate[c->count++] = (struct parquet_type){.kind = kind, .notation = c->notation};
 }
 
 static bool begins_with_any(const char *type, const char *const *starts)
@@ -54,26 +57,34 @@ static void offer_integer(struct choice *c, const char *type)
     offer(c, PARQUET_INT64);
 }
 
+static void offer_digits(struct choice *c, int precision, int scale)
+{
+    offer(c, PARQUET_DECIMAL);
+    c->candidate[c->count - 1].precision = precision;
+    c->candidate[c->count - 1].scale = scale;
+}
+
 static void offer_decimal(struct choice *c, const char *type)
 {
     long precision = 0;
-    long scale = WIDE_SCALE;
+    long scale = PARQUET_WIDE_SCALE;
     if (!parquet_parse_digits(type, &precision, &scale) || precision > PARQUET_DECIMAL_DIGITS) {
         precision = PARQUET_DECIMAL_DIGITS;
-        scale = scale < WIDE_SCALE ? scale : WIDE_SCALE;
+        scale = scale < PARQUET_WIDE_SCALE ? scale : PARQUET_WIDE_SCALE;
+        c->has_open_scale = !c->is_loose;
     }
-    c->candidate[c->count++] = (struct parquet_type){
-        .kind = PARQUET_DECIMAL, .precision = (int)precision, .scale = (int)scale};
+    offer_digits(c, (int)precision, (int)scale);
 }
 
-static void offer_float(struct choice *c, const char *type)
+/* False if the column is neither money nor bits. */
+static bool offer_by_notation(struct choice *c, const char *type)
 {
-    if (parquet_is_narrow_float(type)) {
-        offer(c, PARQUET_FLOAT);
-        c->candidate[c->count - 1].parses_text = true;
+    if (c->notation == PARQUET_AS_MONEY) {
+        offer_digits(c, MONEY_DIGITS, 2);
+    } else if (c->notation == PARQUET_AS_BIT_TEXT || c->notation == PARQUET_AS_BIT_BYTES) {
+        offer(c, parquet_has_64_bits(type) ? PARQUET_UINT64 : PARQUET_INT64);
     }
-    offer(c, PARQUET_DOUBLE);
-    c->candidate[c->count - 1].parses_text = true;
+    return c->count > 0;
 }
 
 /* In SQLite and in format 1 a column may hold anything, whatever its declaration says. */
@@ -94,8 +105,7 @@ static void offer_loosely(struct choice *c, const struct dr_sql_column *column, 
     c->is_untyped = logical == DR_LOGICAL_OTHER;
 }
 
-static void offer_strictly(struct choice *c, const struct dr_sql_column *column, const char *type,
-                           bool is_postgres)
+static void offer_strictly(struct choice *c, const struct dr_sql_column *column, const char *type, const char *engine)
 {
     switch (column->logical) {
     case DR_LOGICAL_INTEGER:
@@ -103,9 +113,13 @@ static void offer_strictly(struct choice *c, const struct dr_sql_column *column,
         break;
     case DR_LOGICAL_DECIMAL:
         offer_decimal(c, type);
+        offer(c, PARQUET_DOUBLE);
         break;
     case DR_LOGICAL_FLOAT:
-        offer_float(c, type);
+        if (parquet_is_narrow_float(engine, type)) {
+            offer(c, PARQUET_FLOAT);
+        }
+        offer(c, PARQUET_DOUBLE);
         break;
     case DR_LOGICAL_BOOLEAN:
         offer(c, PARQUET_BOOLEAN);
@@ -132,7 +146,7 @@ static void offer_strictly(struct choice *c, const struct dr_sql_column *column,
         c->is_binary = true;
         break;
     case DR_LOGICAL_OTHER:
-        c->is_binary = !is_postgres && parquet_is_spatial(type);
+        c->is_binary = strcmp(engine, "postgresql") != 0 && parquet_is_spatial(type);
         break;
     case DR_LOGICAL_TEXT:
         break;
@@ -149,13 +163,14 @@ static bool always_fits(enum dr_logical_type logical, const char *type)
 static void list_candidates(const struct dr_archived_table *table,
                             const struct dr_sql_column *column, struct choice *c)
 {
-    const char *type = column->type != nullptr ? column->type : "";
+    const char *type = parquet_declared_type(column);
+    c->notation = parquet_notation_of(table->engine, column);
     if (strcmp(table->engine, "sqlite") == 0 ||
         (column->type == nullptr && column->logical == DR_LOGICAL_OTHER)) {
         offer_loosely(c, column, type);
-    } else {
+    } else if (!offer_by_notation(c, type)) {
         bool is_postgres = strcmp(table->engine, "postgresql") == 0;
-        offer_strictly(c, column, type, is_postgres);
+        offer_strictly(c, column, type, table->engine);
         c->trusts_text = is_postgres && always_fits(column->logical, type);
     }
 }
@@ -182,6 +197,9 @@ static void weigh(struct choice *c, struct dr_cells *cells, uint32_t column,
     if (!fits && !c->is_binary) {
         c->is_binary = !parquet_convert(&string, cells, column, v, &converted);
     }
+    if (c->has_open_scale) {
+        parquet_measure(c->notation, v, &c->extent);
+    }
     c->classes |= 1U << v->type;
 }
 
@@ -203,6 +221,13 @@ static enum dr_code survey(struct dr_cells *cells, struct dr_rows *rows, struct 
 
 static struct parquet_type chosen(const struct choice *c)
 {
+    if (c->has_open_scale) {
+        struct parquet_type decimal = c->candidate[0];
+        decimal.scale = parquet_choose_scale(&c->extent, decimal.scale);
+        if (parquet_scale_holds(decimal.scale, &c->extent)) {
+            return decimal;
+        }
+    }
     for (int i = 0; i < c->count && (c->classes != 0 || !c->is_untyped); i++) {
         if ((c->failed >> i & 1) == 0) {
             return c->candidate[i];

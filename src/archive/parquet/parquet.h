@@ -29,11 +29,23 @@ constexpr int PARQUET_INT64_DIGITS = 18;
 constexpr int PARQUET_DECIMAL_DIGITS = 38;
 constexpr int PARQUET_FIXED_BYTES = 16;
 
+/* How an archive has the values of a column. */
+enum parquet_notation {
+    PARQUET_AS_PLAIN,
+    PARQUET_AS_FLOAT,       /* a server's float, which may be text */
+    PARQUET_AS_DECIMAL,     /* text with any number of digits, or NaN or Infinity */
+    PARQUET_AS_MONEY,       /* -$1,234.50 */
+    PARQUET_AS_BIT_TEXT,    /* 0101 */
+    PARQUET_AS_BIT_BYTES,   /* with the highest byte first */
+    PARQUET_AS_SQLITE,      /* in any storage class, and text is never a number */
+    PARQUET_AS_SQLITE_TIME, /* the same, and text may be a time that SQLite's functions read */
+};
+
 struct parquet_type {
     enum parquet_kind kind;
     int precision, scale; /* of a decimal */
-    bool parses_text;     /* the engine archives such floats as text */
-    bool has_infinity;    /* a date or timestamp takes PostgreSQL's, encoded as DuckDB does */
+    enum parquet_notation notation;
+    bool has_infinity; /* a date or timestamp takes PostgreSQL's, encoded as DuckDB does */
 };
 
 struct parquet_value {
@@ -49,11 +61,45 @@ struct parquet_value {
 bool parquet_convert(const struct parquet_type *type, struct dr_cells *cells, uint32_t column,
                      const struct dr_value *v, struct parquet_value *out);
 
+/* For a value that parquet_convert has refused: true if the type holds all of it but its last
+ * digits, or if it is a number that stands for a time. */
+bool parquet_approximate(const struct parquet_type *type, const struct dr_value *v,
+                         struct parquet_value *out);
+
+/* ---- numbers.c: what a type must hold ---- */
+
+constexpr int PARQUET_DOUBLE_DIGITS = 15; /* any decimal number with as many survives a double */
+constexpr int PARQUET_WIDE_SCALE = 18;    /* of a decimal that does not declare a usable one */
+
+struct parquet_extent { /* zeroed, it has seen no values */
+    int whole, fraction; /* the most digits before and after the point, without needless zeros */
+    bool has_numbers;
+    bool has_floats;  /* SQLite's storage class REAL */
+    bool has_inexact; /* numbers that no decimal holds, such as NaN */
+    bool has_times, has_clocks; /* the second: a time of day */
+    bool has_others;            /* neither numbers nor times */
+};
+/* Widens *extent by a value of a column with this notation. */
+void parquet_measure(enum parquet_notation notation, const struct dr_value *v,
+                     struct parquet_extent *extent);
+void parquet_join_extent(struct parquet_extent *extent, const struct parquet_extent *other);
+/* Whether a decimal of 38 digits with this scale holds all those numbers. */
+bool parquet_scale_holds(int scale, const struct parquet_extent *extent);
+/* A scale that holds them, if possible `preferred`. If none does, one that only loses digits beyond
+ * PARQUET_WIDE_SCALE; or else -1, where a double serves better. */
+int parquet_choose_scale(const struct parquet_extent *extent, int preferred);
+
 /* ---- types.c: what a column's declaration says ---- */
 
-/* Reads "(10,2)" or "(10)" in a type. PostgreSQL's scale may be negative or above the precision. */
+/* The declared type, and of a domain the type under it if the archive has that. Never NULL. */
+const char *parquet_declared_type(const struct dr_sql_column *c);
+enum parquet_notation parquet_notation_of(const char *engine, const struct dr_sql_column *c);
+/* Reads "numeric(10,2)" or "decimal(10)". PostgreSQL's scale may be negative or above the
+ * precision. */
 bool parquet_parse_digits(const char *type, long *precision_out, long *scale_out);
-bool parquet_is_narrow_float(const char *type);
+/* Whether a bit string that is written as a number may exceed a signed integer. */
+bool parquet_has_64_bits(const char *type);
+bool parquet_is_narrow_float(const char *engine, const char *type);
 bool parquet_is_spatial(const char *type); /* in MariaDB and MySQL, which give it as bytes */
 
 /* ---- footer.c: the row groups of a file that this writer has made ---- */

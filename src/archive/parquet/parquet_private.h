@@ -42,6 +42,24 @@ void thrift_begin(struct thrift *t, int id); /* a struct */
 void thrift_end(struct thrift *t);
 void thrift_empty(struct thrift *t, int id); /* a struct without fields */
 
+/* ---- numbers.c and values.c: reading values ---- */
+
+constexpr size_t PARQUET_NUMBER_BYTES = 32;
+
+/* Gives money and bits as an integer, or as plain digits in `buf`. Other values stay as they are. */
+struct dr_value parquet_plain_number(enum parquet_notation notation, const struct dr_value *v,
+                                     char buf[PARQUET_NUMBER_BYTES]);
+/* The shortest decimal number that is this double, without its sign. False if it needs more than
+ * PARQUET_DOUBLE_DIGITS. */
+bool parquet_split_real(double r, uint64_t *unscaled_out, int *scale_out);
+
+struct parquet_time {
+    int64_t micros; /* since 1970, in UTC */
+    bool has_clock;
+    bool is_cut; /* it had digits beyond the microseconds */
+};
+bool parquet_read_sqlite_time(const struct dr_value *v, struct parquet_time *out);
+
 /* ---- schema.c: how a type is stored and described ---- */
 
 enum parquet_physical {

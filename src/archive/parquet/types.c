@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reads the declarations of SQL types. Pure. */
+/* Reads the declarations of SQL types. Pure.
+ *
+ * The name of a domain says nothing, and may begin like that of a built-in type. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,11 +9,54 @@
 #include "base/words.h"
 
 constexpr int DECLARED_DIGITS_MAX = 1000;
+constexpr long NUMBER_BITS_MAX = 64;
+
+const char *parquet_declared_type(const struct dr_sql_column *c)
+{
+    return c->domain_base != nullptr ? c->domain_base : dr_or_empty(c->type);
+}
+
+/* 0 unless the type is a bit string of fixed length. */
+static long count_bits(const char *type)
+{
+    char *end = nullptr;
+    const long bits = dr_starts_with(type, "bit(") ? strtol(type + strlen("bit("), &end, 10) : 0;
+    return bits > 0 && strcmp(end, ")") == 0 ? bits : 0;
+}
+
+bool parquet_has_64_bits(const char *type)
+{
+    return count_bits(type) == NUMBER_BITS_MAX;
+}
+
+enum parquet_notation parquet_notation_of(const char *engine, const struct dr_sql_column *c)
+{
+    const char *type = parquet_declared_type(c);
+    if (strcmp(engine, "sqlite") == 0) {
+        const bool is_time = strcasestr(type, "date") == type || strcasestr(type, "datetime") != nullptr ||
+                             strcasestr(type, "timestamp") != nullptr;
+        if (c->logical == DR_LOGICAL_OTHER && is_time) {
+            return PARQUET_AS_SQLITE_TIME;
+        }
+        return c->logical == DR_LOGICAL_TEXT ? PARQUET_AS_PLAIN : PARQUET_AS_SQLITE;
+    }
+    const long bits = count_bits(type);
+    if (bits > 0 && bits <= NUMBER_BITS_MAX) {
+        return c->logical == DR_LOGICAL_BINARY ? PARQUET_AS_BIT_BYTES : PARQUET_AS_BIT_TEXT;
+    }
+    if (strcmp(type, "money") == 0) {
+        return PARQUET_AS_MONEY;
+    }
+    if (c->logical == DR_LOGICAL_FLOAT) {
+        return PARQUET_AS_FLOAT;
+    }
+    return c->logical == DR_LOGICAL_DECIMAL ? PARQUET_AS_DECIMAL : PARQUET_AS_PLAIN;
+}
 
 bool parquet_parse_digits(const char *type, long *precision_out, long *scale_out)
 {
     const char *open = strchr(type, '(');
-    if (open == nullptr) {
+    if (open == nullptr || strchr(type, '"') != nullptr) { /* a domain's name may have brackets */
         return false;
     }
     char *end = nullptr;
@@ -26,9 +71,9 @@ bool parquet_parse_digits(const char *type, long *precision_out, long *scale_out
     return true;
 }
 
-bool parquet_is_narrow_float(const char *type)
+bool parquet_is_narrow_float(const char *engine, const char *type)
 {
-    return dr_starts_with(type, "real") || dr_starts_with(type, "float");
+    return strcmp(engine, "postgresql") == 0 ? strcmp(type, "real") == 0 : dr_starts_with(type, "float");
 }
 
 bool parquet_is_spatial(const char *type)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Converts archived values to Parquet's types, exactly or not at all. Pure. */
+/* Converts archived values to Parquet's types: exactly, unless the caller asks otherwise. Pure. */
 #include <endian.h>
 #include <float.h>
 #include <math.h>
@@ -11,12 +11,14 @@
 #include "base/date.h"
 
 constexpr size_t FLOAT_TEXT_BYTES = 40;
-constexpr int DOUBLE_DIGITS = 15; /* any decimal number with as many survives a double */
+
 constexpr int MICRO_DIGITS = 6;
 constexpr int YEAR_DIGITS_MAX = 7;
 constexpr size_t UUID_TEXT_BYTES = 36;
 constexpr uint64_t SIGN_BIT = UINT64_C(1) << 63;
 constexpr int64_t DAY_MICROS = 86400000000;
+constexpr int64_t MINUTE_MICROS = 60000000;
+constexpr int64_t SQLITE_DAYS_MAX = 3000000; /* its years have four digits */
 constexpr int64_t EXACT_DOUBLE_MAX = INT64_C(1) << 53;
 
 /* ---- results ---- */
@@ -161,6 +163,33 @@ static bool parse_plain_real(struct cursor c, enum parquet_kind kind, double *ou
     return below == above;
 }
 
+/* PostgreSQL's numeric may have thousands of digits. */
+static bool parse_nearest_double(struct cursor c, double *out)
+{
+    const size_t bytes = (size_t)(c.end - c.at);
+    DR_AUTO(free) char *text = dr_strndup(c.at, bytes);
+    char *end = nullptr;
+    *out = strtod(text, &end);
+    return bytes > 0 && end == text + bytes;
+}
+
+/* A decimal number fits a double if it can be read back from that. */
+static bool convert_decimal_to_double(struct cursor c, struct parquet_value *out)
+{
+    const char *first = nullptr;
+    int digits = 0;
+    int significant = 0;
+    for (const char *at = c.at; at < c.end; at++) {
+        const bool is_nonzero = *at >= '1' && *at <= '9';
+        first = first == nullptr && is_nonzero ? at : first;
+        digits += first != nullptr && *at != '.';
+        significant = is_nonzero ? digits : significant;
+    }
+    double r = 0;
+    return significant <= PARQUET_DOUBLE_DIGITS && parse_nearest_double(c, &r) &&
+           (significant == 0 || isnormal(r)) && set_real(r, PARQUET_DOUBLE, out);
+}
+
 static bool convert_real(const struct parquet_type *type, const struct dr_value *v, struct cursor c,
                          struct parquet_value *out)
 {
@@ -171,8 +200,11 @@ static bool convert_real(const struct parquet_type *type, const struct dr_value 
         return v->i >= -EXACT_DOUBLE_MAX && v->i <= EXACT_DOUBLE_MAX &&
                set_real((double)v->i, type->kind, out);
     }
+    if (type->notation == PARQUET_AS_DECIMAL && type->kind == PARQUET_DOUBLE) {
+        return convert_decimal_to_double(c, out);
+    }
     char text[FLOAT_TEXT_BYTES];
-    if (v->type != DR_V_TEXT || !type->parses_text || v->len == 0 || v->len >= sizeof text) {
+    if (v->type != DR_V_TEXT || type->notation != PARQUET_AS_FLOAT || v->len == 0 || v->len >= sizeof text) {
         return false;
     }
     double r = 0;
@@ -251,17 +283,8 @@ static bool convert_sqlite_decimal(const struct parquet_type *type, const struct
     int scale = 0;
     if (v->type == DR_V_INT) {
         n.low = v->i < 0 ? 0 - (uint64_t)v->i : (uint64_t)v->i;
-    } else {
-        double unit = 1;
-        while (round(v->r * unit) / unit != v->r && scale <= DOUBLE_DIGITS) {
-            unit *= 10;
-            scale++;
-        }
-        double unscaled = fabs(round(v->r * unit));
-        if (scale > type->scale || scale > DOUBLE_DIGITS || unscaled >= 1e15) {
-            return false;
-        }
-        n.low = (uint64_t)unscaled;
+    } else if (!parquet_split_real(v->r, &n.low, &scale) || scale > type->scale) {
+        return false;
     }
     int digits = 0;
     for (uint64_t left = n.low; left > 0; left /= 10) {
@@ -336,6 +359,85 @@ static bool parse_timestamp(struct cursor c, bool is_instant, struct parquet_val
     return take_date(&c, &days) && skip(&c, ' ') && take_time(&c, &micros) &&
            (c.at == c.end || (is_instant && is_rest(&c, "+00"))) && days < INT64_MAX / DAY_MICROS &&
            days > INT64_MIN / DAY_MICROS && set_int64(days * DAY_MICROS + micros, out);
+}
+
+/* Nothing, Z, or an offset such as +01:00 or -0800. */
+static bool take_offset(struct cursor *c, int64_t *micros_out)
+{
+    int64_t hours = 0;
+    int64_t minutes = 0;
+    (void)skip(c, ' ');
+    if (c->at == c->end || skip(c, 'Z')) {
+        return true;
+    }
+    const bool is_west = skip(c, '-');
+    if ((!is_west && !skip(c, '+')) || take_digits(c, 2, &hours) != 2) {
+        return false;
+    }
+    (void)skip(c, ':');
+    const bool has_minutes = take_digits(c, 2, &minutes) != 1;
+    *micros_out = (is_west ? -1 : 1) * (hours * 60 + minutes) * MINUTE_MICROS;
+    return has_minutes;
+}
+
+static bool take_hour_and_minute(struct cursor *c, int64_t *micros_out)
+{
+    int64_t hour = 0;
+    int64_t minute = 0;
+    if (take_digits(c, 2, &hour) != 2 || !skip(c, ':') || take_digits(c, 2, &minute) != 2) {
+        return false;
+    }
+    *micros_out = (hour * 60 + minute) * MINUTE_MICROS;
+    return hour < 24 && minute < 60;
+}
+
+bool parquet_read_sqlite_time(const struct dr_value *v, struct parquet_time *out)
+{
+    int64_t days = 0;
+    int64_t micros = 0;
+    int64_t offset = 0;
+    if (v->type != DR_V_TEXT || v->len == 0) {
+        return false;
+    }
+    struct cursor c = {v->data, (const char *)v->data + v->len};
+    if (!take_date(&c, &days) || days >= SQLITE_DAYS_MAX || days <= -SQLITE_DAYS_MAX) {
+        return false;
+    }
+    *out = (struct parquet_time){.has_clock = skip(&c, ' ') || skip(&c, 'T')};
+    if (out->has_clock) {
+        if (!take_time(&c, &micros) && !take_hour_and_minute(&c, &micros)) {
+            return false;
+        }
+        for (; is_at_digit(&c); c.at++) {
+            out->is_cut |= *c.at != '0';
+        }
+        if (!take_offset(&c, &offset)) {
+            return false;
+        }
+    }
+    out->micros = days * DAY_MICROS + micros - offset;
+    return c.at == c.end;
+}
+
+static bool convert_sqlite_time(const struct dr_value *v, struct parquet_value *out)
+{
+    struct parquet_time time = {};
+    return parquet_read_sqlite_time(v, &time) && !time.is_cut && set_int64(time.micros, out);
+}
+
+/* A number is a Julian day, or seconds or milliseconds since 1970, as its size suggests. */
+static bool approximate_sqlite_time(const struct dr_value *v, struct parquet_value *out)
+{
+    static const double julian_1970 = 2440587.5;
+    struct parquet_time time = {};
+    if (v->type != DR_V_INT && v->type != DR_V_REAL) {
+        return parquet_read_sqlite_time(v, &time) && set_int64(time.micros, out);
+    }
+    const double n = v->type == DR_V_INT ? (double)v->i : v->r;
+    if (n >= 2400000 && n < 2500000) {
+        return set_int64(llround((n - julian_1970) * DAY_MICROS / 1000) * 1000, out);
+    }
+    return n >= 1e8 && n < 1e13 && set_int64(llround(n * (n < 1e11 ? 1e6 : 1e3)), out);
 }
 
 /* ---- the other types ---- */
@@ -439,6 +541,9 @@ static bool convert_fixed(const struct parquet_type *type, const struct dr_value
         return take_time(&c, &n) && c.at == c.end && set_int64(n, out);
     case PARQUET_TIMESTAMP:
     case PARQUET_INSTANT:
+        if (type->notation == PARQUET_AS_SQLITE_TIME) {
+            return convert_sqlite_time(v, out);
+        }
         return parse_timestamp(c, type->kind == PARQUET_INSTANT, out) ||
                parse_infinity(type, c, out);
     case PARQUET_UUID:
@@ -456,7 +561,9 @@ bool parquet_convert(const struct parquet_type *type, struct dr_cells *cells, ui
 {
     out->is_nan = false;
     if (type->kind < PARQUET_JSON) {
-        return convert_fixed(type, v, out);
+        char buf[PARQUET_NUMBER_BYTES];
+        const struct dr_value plain = parquet_plain_number(type->notation, v, buf);
+        return convert_fixed(type, &plain, out);
     }
     if (type->kind == PARQUET_BINARY && (v->type == DR_V_TEXT || v->type == DR_V_BLOB)) {
         out->data = v->len > 0 ? v->data : "";
@@ -470,4 +577,35 @@ bool parquet_convert(const struct parquet_type *type, struct dr_cells *cells, ui
     out->rank = rank_bytes(out->data, out->bytes);
     return cell.kind != DR_CELL_BYTES && cell.kind != DR_CELL_BAD_TEXT &&
            !(type->kind == PARQUET_JSON && has_lone_surrogate(cell.data, cell.data + cell.len));
+}
+
+static bool cut_decimal(const struct parquet_type *type, struct cursor c, struct parquet_value *out)
+{
+    const char *point = memchr(c.at, '.', (size_t)(c.end - c.at));
+    if (point == nullptr || c.end - point <= type->scale || type->scale < PARQUET_WIDE_SCALE) {
+        return false;
+    }
+    c.end = point + 1 + type->scale;
+    return parse_decimal(type, c, out);
+}
+
+bool parquet_approximate(const struct parquet_type *type, const struct dr_value *v,
+                         struct parquet_value *out)
+{
+    *out = (struct parquet_value){.data = out->fixed};
+    if (type->kind == PARQUET_TIMESTAMP && type->notation == PARQUET_AS_SQLITE_TIME) {
+        return approximate_sqlite_time(v, out);
+    }
+    if (type->kind == PARQUET_DOUBLE && v->type == DR_V_INT) {
+        return set_real((double)v->i, PARQUET_DOUBLE, out);
+    }
+    if (type->notation != PARQUET_AS_DECIMAL || v->type != DR_V_TEXT || v->len == 0) {
+        return false;
+    }
+    const struct cursor c = {v->data, (const char *)v->data + v->len};
+    double r = 0;
+    if (type->kind == PARQUET_DOUBLE) {
+        return parse_nearest_double(c, &r) && set_real(r, PARQUET_DOUBLE, out);
+    }
+    return type->kind == PARQUET_DECIMAL && cut_decimal(type, c, out);
 }

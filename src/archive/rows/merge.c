@@ -76,6 +76,7 @@ static void merge_column(struct dr_sql_column *merged, const struct dr_sql_colum
         merged->type = nullptr;
     } else if (strcmp(merged->type, c->type) != 0) {
         merged->type = widen(merged->type, c, is_mysql);
+        merged->domain_base = nullptr;
     }
     if (merged->type == nullptr) {
         *merged = (struct dr_sql_column){.name = c->name,

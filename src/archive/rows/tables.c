@@ -56,6 +56,7 @@ static struct rows_form *copy_form(struct dr_arena *a, const struct rows_form *f
     for (uint32_t i = 0; i < shape->column_count; i++) {
         shape->column[i].name = copy_text(&c, shape->column[i].name);
         shape->column[i].type = copy_text(&c, shape->column[i].type);
+        shape->column[i].domain_base = copy_text(&c, shape->column[i].domain_base);
         shape->column[i].charset = copy_text(&c, shape->column[i].charset);
         shape->column[i].after = copy_text(&c, shape->column[i].after);
     }

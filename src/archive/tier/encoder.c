@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Converts each value to its column's type. One that does not fit is NULL there, and is kept as
- * text in DR_TIER_RAW_COLUMN. */
+/* Converts each value to its column's type. One that does not fit is kept as text in
+ * DR_TIER_RAW_COLUMN. Its own column then has it without its last digits, or else NULL. */
 #include <string.h>
 
 #include "archive/tier/encoder_private.h"
@@ -77,12 +77,13 @@ static void find_sources(struct encoder *e)
     e->source = dr_calloc(count + 1, sizeof *e->source);
     for (uint32_t i = 0; i < count; i++) {
         e->source[i] = (struct source){-1, e->parquet->field[i].type};
-        e->source[i].type.parses_text = strcmp(t->archived->engine, "sqlite") != 0;
+        
     }
     for (uint32_t i = 0; i < t->archived->shape.column_count; i++) {
         if (t->index[i] != DR_TIER_OMITTED) {
             struct source *s = &e->source[t->index[i]];
             s->column = (int)i;
+ s->type.notation = parquet_notation_of(t->archived->engine, &t->archived->shape.column[i]);
             s->type = t->mask[i] != nullptr ? bytes_type : s->type; /* a mask gives UTF-8 */
         }
     }
@@ -132,7 +133,7 @@ static enum dr_code encode_row(void *arg, const void *record, size_t bytes, stru
         if (has_value &&
             !parquet_convert(&s->type, &e->cells, column, &e->value[column], &converted)) {
             keep_raw(e, i, column);
-            has_value = false;
+            has_value = parquet_approximate(&s->type, &e->value[column], &converted);
         }
         parquet_add_value(p->writer, i, has_value ? &converted : nullptr, &p->pending);
     }

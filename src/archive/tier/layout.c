@@ -64,22 +64,35 @@ static int find_or_add(json_t *layout, const char *source, const char *type)
     return (int)count;
 }
 
+static int fit_column(json_t *layout, const struct tier_input *in)
+{
+    char buf[TIER_TYPE_BYTES];
+    const size_t known = dr_json_get_length(layout, "columns");
+    const char *type = tier_choose_type(layout, in, buf);
+    const int index = find_or_add(layout, in->column->name, type);
+    tier_note_use(layout, in, type, (size_t)index == known);
+    return index;
+}
+
 void dr_tier_layout_fit(json_t *layout, const char *engine, const struct dr_sql_shape *shape,
-                        const struct dr_tier_settings *s, int *index_out)
+                        const struct dr_tier_values *values, const struct dr_tier_settings *s, int *index_out)
 {
     for (uint32_t i = 0; i < shape->column_count; i++) {
-        char buf[TIER_TYPE_BYTES];
         const struct dr_sql_column *c = &shape->column[i];
         const struct dr_mask *mask = dr_tier_mask_of(s, shape->table, c->name);
-        const bool becomes_text = mask != nullptr && mask->kind != DR_MASK_NULL;
+        const struct tier_input in = {
+            .engine = engine,
+            .column = c,
+            .extent = values != nullptr && mask == nullptr ? values->extent[i] : (struct parquet_extent){},
+            .taken_at = values != nullptr ? values->taken_at : 0,
+            .is_masked = mask != nullptr && mask->kind != DR_MASK_NULL};
         if (mask != nullptr || dr_tier_omits(s, shape->table, c->name)) {
             (void)json_object_set_new(json_object_get(layout, "hidden"), c->name, json_true());
         }
         index_out[i] = DR_TIER_OMITTED;
         if (!dr_tier_omits(s, shape->table, c->name)) {
-            index_out[i] = find_or_add(layout, c->name,
-                                       becomes_text ? "string" : tier_type_of(engine, c, buf));
-        }
+            index_out[i] = fit_column(layout, &in);
+}
     }
 }
 

@@ -5,7 +5,8 @@
  *    "keep": AGE or absent, "keep_op": the last operation that named it, "keep_since": when it
  * changed, "root": the folder of the table that it was last a child of,
  *    "hidden": {COLUMN: true} that was ever masked or omitted,
- *    "columns": [{"name", "source": its name in the table, "type"}]}
+ *    "columns": [{"name", "source": its name in the table, "type"}],
+ *    "uses": {a column's name: when it was last written, and what its values need (versions.c)}}
  *
  * Columns are only appended, and never change, so a file has the first so many. After them it has
  * DR_TIER_RAW_COLUMN. Pure. */
@@ -19,6 +20,24 @@
 
 constexpr int DR_TIER_OMITTED = -1;
 
+/* What an operation has archived of one table. */
+struct dr_tier_values {
+    struct parquet_extent *extent; /* for each column */
+    dr_wall_ms taken_at;           /* when the operation began */
+};
+
+struct dr_tier_survey {
+    dr_wall_ms taken_at;
+    uint64_t rows_max; /* 0: all */
+    /* Called now and then. A failure ends the survey. May be NULL. */
+    enum dr_code (*go_on)(void *arg, struct dr_err *err);
+    void *arg;
+};
+/* Gives one entry for each table of `rows`, in the arena. It reads the rows, which blocks, and then
+ * selects them all again. */
+DR_MUST enum dr_code dr_tier_measure(struct dr_rows *rows, const struct dr_tier_survey *survey,
+                                     struct dr_arena *a, struct dr_tier_values **out, struct dr_err *err);
+
 json_t *dr_tier_layout_create(const struct dr_sql_shape *shape, const struct dr_tier_settings *s);
 void dr_tier_layout_set_keep(json_t *layout, const char *keep, dr_wall_ms now);
 enum dr_tier_unit dr_tier_layout_unit(const json_t *layout);
@@ -27,9 +46,14 @@ enum dr_tier_unit dr_tier_layout_unit(const json_t *layout);
 json_t *dr_tier_layout_find(const json_t *layouts, const struct dr_sql_shape *shape,
                             char **folder_out);
 /* Appends the columns that the layout lacks, or has only with another type. Gives each column of
- * the shape its index in the layout, or DR_TIER_OMITTED. */
+ * the shape its index in the layout, or DR_TIER_OMITTED. `values` is NULL in a plan. */
 void dr_tier_layout_fit(json_t *layout, const char *engine, const struct dr_sql_shape *shape,
-                        const struct dr_tier_settings *s, int *index_out);
+                        const struct dr_tier_values *values, const struct dr_tier_settings *s, int *index_out);
+/* Whether it has columns of 0.6.0, of which it does not say whether their text is a number. */
+bool dr_tier_layout_lacks_uses(const json_t *layout);
+/* Fills that in from an archive, and adds no column. */
+void dr_tier_layout_learn(json_t *layout, const struct dr_archived_table *table,
+                          const struct dr_tier_values *values);
 struct parquet_type dr_tier_parse_type(const char *name);
 /* The index of the column with this name in the shape, or -1. `name` may be NULL. */
 int dr_tier_find_column(const struct dr_sql_shape *shape, const char *name);
@@ -39,6 +63,7 @@ char *dr_tier_name_file(const char *folder, const json_t *layout, int32_t period
 bool dr_tier_is_own_name(const char *name); /* whether some drover has given it */
 
 #define DR_TIER_DIALECTS "duckdb athena trino"
-/* Appends the statements that make a table with these "columns" and this "key" known there. */
-void dr_tier_add_sql(const char *dialect, const char *place, const char *folder, const char *key,
-                     const json_t *columns, struct dr_str *out);
+/* Appends the statements that make the table in `folder` known there. `layouts` is the place's
+ * {FOLDER: layout}. */
+void dr_tier_add_sql(const char *dialect, const char *place, const json_t *layouts, const char *folder,
+                     struct dr_str *out);

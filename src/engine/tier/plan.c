@@ -379,7 +379,7 @@ static enum dr_code plan_table(struct planner *g, const struct dr_sql_shape *sha
         DR_TRY(choose_time(g, shape, layout, err));
     }
     const size_t known = dr_json_get_length(layout, "columns");
-    dr_tier_layout_fit(layout, engine, shape, s, index);
+    dr_tier_layout_fit(layout, engine, shape, nullptr, s, index);
     tell_new_columns(g, folder, layout, known);
     return check_renames(g, shape, layout, index, known, err);
 }
@@ -542,7 +542,7 @@ enum dr_code dr_tier_plan(const struct dr_context *context, const struct dr_job_
     }
     if (check_place(&g, err) != DR_OK) {
         dr_wrap(err, "the cold tier %s cannot be written", g.settings->place);
-        err->code = err->code == DR_UNREACHABLE ? DR_UNREACHABLE : DR_REFUSED;
+        err->code = err->code == DR_UNREACHABLE || err->code == DR_FULL ? err->code : DR_REFUSED;
         return err->code;
     }
     if (dr_masks_have(&g.settings->masks, DR_MASK_HASH)) {

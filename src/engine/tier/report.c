@@ -16,6 +16,7 @@ struct reporter {
     const char *place;
     bool is_locked; /* somebody is changing its files now */
     json_t *tables, *problems;
+    const json_t *layouts;
 };
 
 static void dr_auto_reporter(struct reporter *r)
@@ -126,7 +127,7 @@ static enum dr_code list_files(const struct reporter *r, struct dr_tier_files *f
     return DR_OK;
 }
 
-/* A view cannot name a column that no file has. */
+/* The layout may have columns that no file has any more. */
 static json_t *find_widest_columns(const struct dr_tier_files *files)
 {
     const char *widest = "[]";
@@ -172,8 +173,7 @@ static enum dr_code add_table(struct reporter *r, const char *folder, const json
     json_t *table = table_json(folder, layout, &files);
     DR_TRY(dr_json_add(r->tables, table, err));
     if (r->question->dialect != nullptr && files.count > 0) {
-        dr_tier_add_sql(r->question->dialect, r->place, folder, dr_json_get_string(layout, "key"),
-                        json_object_get(table, "columns"), &sql);
+        tier_add_views(r->queue, r->question->dialect, r->place, r->layouts, &files, &sql);
         DR_TRY(dr_json_set(table, "sql", json_string(dr_str_text(&sql)), err));
     }
     return r->question->lists_files ? list_files(r, &files, table, err) : DR_OK;
@@ -187,10 +187,10 @@ static enum dr_code add_place(struct dr_queue *q, const struct dr_tier_question 
                          question,
                          dr_json_get_string(entry, "place"),
                          dr_json_get_flag(entry, "locked"),
-                         json_array(),
-                         json_array()};
+                         json_array(), json_array(), nullptr};
     DR_AUTO(json) json_t *layouts = nullptr;
     DR_TRY(dr_queue_tier_layouts(q, r.place, &layouts, err));
+    r.layouts = layouts;
     DR_JSON_MEMBERS (folder, layout, layouts) {
         DR_AUTO(json) json_t *source = source_json(layout);
         if (question->table == nullptr || strcmp(question->table, folder) == 0 ||

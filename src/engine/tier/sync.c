@@ -6,7 +6,7 @@
  * the recorded part by its digest. Only what differs is written. So the first run, a run after a
  * crash, a rollback and an erasure are all the same work, and repeating it changes nothing.
  *
- * That costs one reading of the archive each time. A round is known by its first frame, and later
+ * That costs two readings of the archive each time, the first for the types of its columns. A round is known by its first frame, and later
  * runs keep the recorded rounds, so that a change in one leaves the others alone. */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -81,8 +81,25 @@ static void apply_settings(const struct sync *s, const struct dr_sql_shape *shap
     }
 }
 
-static enum dr_code add_table(struct sync *s, const struct dr_archived_table *archived,
-                              struct dr_err *err)
+/* The plan cannot foresee a version that only the values call for. */
+static enum dr_code note_new_versions(const struct sync *s, const char *folder, const json_t *layout,
+                                      size_t known, struct dr_err *err)
+{
+    const json_t *columns = json_object_get(layout, "columns");
+    for (size_t i = known; known > 0 && i < json_array_size(columns); i++) {
+        const json_t *c = json_array_get(columns, i);
+        const char *name = dr_json_get_string(c, "name");
+        if (!dr_json_has_text(c, "source", name)) {
+            DR_AUTO(free) char *note = dr_asprintf(
+                "in the cold tier, %s.%s continues as %s with the type %s; print the views again with drover tier --sql",
+                folder, dr_json_get_string(c, "source"), name, dr_json_get_string(c, "type"));
+            DR_TRY(dr_queue_note(s->work->queue, s->op.id, DR_NOTE_WARNING, note, err));
+        }
+    }
+    return DR_OK;
+}
+
+static enum dr_code add_table(struct sync *s, const struct dr_archived_table *archived, const struct dr_tier_values *values, struct dr_err *err)
 {
     struct tier_work *w = s->work;
     const struct dr_sql_shape *shape = &archived->shape;
@@ -96,7 +113,8 @@ static enum dr_code add_table(struct sync *s, const struct dr_archived_table *ar
     int *index = dr_arena_array(s->arena, shape->column_count + 1, sizeof *index);
     const struct dr_mask **mask =
         dr_arena_array(s->arena, shape->column_count + 1, sizeof(const struct dr_mask *));
-    dr_tier_layout_fit(layout, archived->engine, shape, s->settings, index);
+    dr_tier_layout_fit(layout, archived->engine, shape, values, s->settings, index);
+    DR_TRY(note_new_versions(s, folder, layout, dr_json_get_length(before, "columns"), err));
     apply_settings(s, shape, layout);
     if (!archived->is_root && s->table_count > 0 && s->table[0].archived->is_root) {
         (void)json_object_set_new(layout, "root", json_string(s->table[0].folder));
@@ -134,10 +152,13 @@ static enum dr_code open_archive(struct sync *s, struct dr_err *err)
     DR_TRY(dr_queue_tier_has_returns(q, s->op.id, &s->has_returns, err));
     DR_TRY(dr_archive_view_open_whole(q, &s->op, &s->rows, err));
     dr_rows_trust_probes(s->rows);
+    const struct dr_tier_survey survey = {.taken_at = s->op.started_at, .go_on = tier_go_on, .arg = s->work};
+    struct dr_tier_values *values = nullptr;
+    DR_TRY(dr_tier_measure(s->rows, &survey, s->arena, &values, err));
     const uint32_t count = dr_rows_table_count(s->rows);
     s->table = dr_arena_array(s->arena, count + 1, sizeof *s->table);
     for (uint32_t i = 0; i < count; i++) {
-        DR_TRY(add_table(s, dr_rows_table_at(s->rows, i), err));
+        DR_TRY(add_table(s, dr_rows_table_at(s->rows, i), &values[i], err));
     }
     s->sorter = dr_tier_sorter_create(s->table, s->table_count, &s->mask_keys, &s->piles);
     return DR_OK;
@@ -338,7 +359,7 @@ static enum dr_code project(struct sync *s, struct dr_err *err)
 static enum dr_code note_raw_values(const struct sync *s, struct dr_err *err)
 {
     static const char note[] =
-        "some values do not fit their column's type in the cold tier; they are NULL there, and "
+        "some values do not fit their column's type in the cold tier; they are rounded or NULL there, and "
         "kept as text in the column " DR_TIER_RAW_COLUMN;
     return s->raw_values == 0 ? DR_OK
                               : dr_queue_note(s->work->queue, s->op.id, DR_NOTE_WARNING, note, err);

@@ -98,6 +98,12 @@ bool tier_is_aged(int32_t period, const char *keep, dr_wall_ms now);
 DR_MUST enum dr_code tier_guard_held_rows(struct dr_queue *q, const struct dr_op *op,
                                           const struct dr_erasure *e, struct dr_err *err);
 
+/* ---- views.c ---- */
+
+/* Like dr_tier_add_sql for the table of `files`, which are at least one. May complete `layouts`. */
+void tier_add_views(struct dr_queue *q, const char *dialect, const char *place, const json_t *layouts,
+                    struct dr_tier_files *files, struct dr_str *out);
+
 /* ---- check.c ---- */
 
 enum tier_fault { TIER_MISSING, TIER_CHANGED, TIER_UNKNOWN, TIER_LEFTOVER };

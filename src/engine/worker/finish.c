@@ -111,6 +111,10 @@ static struct ending handle_failure(struct worker *w, struct dr_lease *l, enum d
     } else if (f.outcome != DR_OUT_QUARANTINE && has_given_up(q, l)) {
         f.outcome = DR_OUT_QUARANTINE;
         return (struct ending){.finish = f};
+    } else if (code == DR_FULL && l->is_node_blameless) {
+        plan.delay_ms = dr_pool_wait_for_tier(w->pool, l->failing_since, plan.delay_ms, why);
+        dr_control_defer(w->pool->control, l->op_id, plan.delay_ms, DR_CAUSE_DISK_FULL,
+                         dr_encryption_public_error(l->op_uid, code, why->msg));
     }
     f.next_attempt_at = dr_queue_now(q) + (dr_wall_ms)plan.delay_ms;
     if (plan.is_lane_wide) {

@@ -34,6 +34,7 @@ constexpr int SUMMARIES_PER_ROUND = 2048;
 constexpr int SUMMARIES_AT_END = 64;
 constexpr int64_t DISK_EVERY_MS = 1000;
 constexpr int64_t DISK_PATIENCE_MS = 30000;
+constexpr uint64_t TIER_RETRY_MS = 5000;
 constexpr int64_t BEAT_EVERY_MS = 2000;
 constexpr int64_t QUIET_REFRESH_MS = 1000;
 constexpr int64_t OWN_COMMAND_FIRST_MS = 1000;
@@ -160,6 +161,17 @@ static void wait_for_room(struct pool *p, const char *reason)
         (void)dr_fail(&err, DR_FULL, "%s", reason);
         end_with(p, &err);
     }
+}
+
+uint64_t dr_pool_wait_for_tier(struct pool *p, dr_wall_ms since, uint64_t delay_ms, const struct dr_err *why)
+{
+    if (p->config->is_forever) {
+        return delay_ms;
+    }
+    if (since > 0 && dr_queue_now(p->config->queue) - since >= DISK_PATIENCE_MS) {
+        end_with(p, why);
+    }
+    return delay_ms < TIER_RETRY_MS ? delay_ms : TIER_RETRY_MS;
 }
 
 /* Keeps all steps from starting while the disk is full, which may end the pool. */

@@ -457,6 +457,10 @@ bool dr_pool_is_over(void *arg); /* arg: struct pool */
  * pool. Shared state is waited for. */
 void dr_pool_note(struct pool *p, enum dr_code rc, const struct dr_err *err);
 
+/* A step has found the disk of its cold tier full since `since`. This ends a command as a full data
+ * folder does. Returns the time until the step's next try, which is at most `delay_ms`. */
+uint64_t dr_pool_wait_for_tier(struct pool *p, dr_wall_ms since, uint64_t delay_ms, const struct dr_err *why);
+
 /* --- stores.c --- */
 
 /* Gives the worker's open store for the lease, or connects. That may close the oldest one and move

@@ -24,6 +24,9 @@ static json_t *column_json(const struct dr_sql_column *c)
         json_decref(j);
         return nullptr;
     }
+    if (c->domain_base != nullptr) {
+        dr_json_put(&j, "base", json_string(c->domain_base));
+    }
     if (c->is_generated) {
         dr_json_put(&j, "generated", json_true());
     }
@@ -101,7 +104,8 @@ static struct dr_sql_column parse_column(struct parser *p, const json_t *j)
     const char *logical = dr_json_get_text(j, "logical");
     struct dr_sql_column c = {.name = copy_field(p, j, "name", true),
                               .type = copy_field(p, j, "type", false),
-                              .charset = copy_field(p, j, "charset", false),
+                              .domain_base = copy_field(p, j, "base", false),
+.charset = copy_field(p, j, "charset", false),
                               .after = copy_field(p, j, "after", false),
                               .number = dr_json_get_integer(j, "number"),
                               .is_generated = dr_json_get_flag(j, "generated"),

@@ -105,6 +105,7 @@ static void take_column(struct sql_reading *r, const struct dr_value *v)
         c->number = v[14].i;
         c->labels = sql_table_text(r, &v[15]);
         c->attributes = sql_table_text(r, &v[16]);
+        c->domain_base = sql_table_text(r, &v[17]);
     }
     c->is_rowid = strcmp(c->base_type, "hidden rowid") == 0;
     c->logical = logical_of(t->dialect, c->base_type);

@@ -98,8 +98,10 @@ def purge_all(site, table, columns):
 def every_type_is_read_back_equal(site):
     columns = [column for column in column_types.columns_of(site.kind) if column.parquet != BAD_TEXT]
     held = purge_all(site, "typed", columns)
-    path = check_parquet(site, columns, held)
-    one_of_each = {column.parquet: column.name for column in reversed(columns) if column.parquet != "JSON"}
+    numbers = column_types.with_numbers(columns)
+    column_types.create(site, "twin", numbers)
+    path = check_parquet(site, numbers, held_by(site, "twin", numbers))
+    one_of_each = {column.parquet: column.name for column in reversed(numbers) if column.parquet != "JSON"}
     # NaN and long values leave a chunk without bounds.
     assert check_statistics(path, [(name, kind) for kind, name in one_of_each.items()]) >= len(one_of_each) - 3
     check_jsonl(site, columns, held)

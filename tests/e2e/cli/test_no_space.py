@@ -216,6 +216,18 @@ def a_policy_run_ends_and_goes_on(host):
     host.roll_back()
 
 
+def a_purge_ends_on_the_full_disk_of_its_tier_and_goes_on(host):
+    host.data = host.folder / "data"
+    words = *host.purge(), "--tier-to", host.disk / "lake", "--tier-column", "at"
+    host.fill()
+    host.run(*words, code=FULL)
+    same(host.db.rows("people"), host.whole)
+    host.free()
+    host.meet_full_disk(words, "tier.begun=stop", "run 1")
+    host.run("run", "1", "--yes")
+    same([table["rows"] for table in host.json("tier", "--verify")["tiers"][0]["tables"]], [2000])
+
+
 def a_daemon_frees_space_and_goes_on_by_itself(host):
     host.db.fill("other", *PEOPLE)
     host.submit()
@@ -288,6 +300,7 @@ CASES = [choosing_and_removing_archives_works, a_growing_log_leaves_room_to_remo
          a_cron_line_makes_room_by_itself, a_plan_that_cannot_be_stored_changes_nothing,
          a_purge_ends_and_goes_on, a_purge_in_postgres_commits_nothing_without_its_archive,
          a_rollback_ends_and_goes_on, an_erasure_ends_and_goes_on,
+         a_purge_ends_on_the_full_disk_of_its_tier_and_goes_on,
          a_policy_run_ends_and_goes_on, a_daemon_frees_space_and_goes_on_by_itself,
          a_daemon_outlasts_a_queue_that_cannot_be_written, a_daemon_starts_on_a_full_disk]
 

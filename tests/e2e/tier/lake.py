@@ -9,6 +9,15 @@ from parquet_readers import duckdb
 NO_PERIOD = "__HIVE_DEFAULT_PARTITION__"
 
 
+def change_type(site, table, column, declared):
+    if site.kind == "sqlite":
+        return (f"ALTER TABLE {table} RENAME {column} TO old; ALTER TABLE {table} ADD {column} {declared};"
+                f" UPDATE {table} SET {column} = old; ALTER TABLE {table} DROP old;")
+    if site.kind == "postgres":
+        return f"ALTER TABLE {table} ALTER {column} TYPE {declared} USING {column}::{declared};"
+    return f"ALTER TABLE {table} MODIFY {column} {declared};"
+
+
 class Lake:
     """The tier of a site, in a folder. Unlike the site's own purges, these share one data folder."""
 

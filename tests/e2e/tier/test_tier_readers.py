@@ -11,17 +11,23 @@ import paths  # noqa: F401
 import column_types
 from column_types import BAD_TEXT, Column
 from harness import ALL, INNODB, SERVERS, case, run_cases, same
-from lake import NO_PERIOD, Lake
+from lake import NO_PERIOD, Lake, change_type
 from parquet_readers import (INSTANT, both_readers, check_equal, check_statistics, duckdb, duckdb_form, held_by,
                              hyparquet, parquet_by_hyparquet, to_rows)
 from sql_site import open_site
 
 RAW = Column("drover_raw", "", "VARCHAR", ())
 # The first pattern that matches a declared type gives its type in a tier. All others are text.
-SQLITE_TYPES = {"INTEGER|BOOLEAN": "BIGINT", "REAL|NUMERIC|DECIMAL.*": "DOUBLE", "BLOB": "BLOB"}
+SQLITE_TYPES = {"INTEGER|BOOLEAN": "BIGINT", "REAL|NUMERIC|DECIMAL.*": "DOUBLE", "BLOB": "BLOB",
+                "DATE": "DATE", "DATETIME": "TIMESTAMP"}
+# In SQLite, these values decide against the declaration.
+SQLITE_BY_VALUES = {("1", "1.5"): "DOUBLE", ("9007199254740993", "1.5"): "DECIMAL(38,4)", ("1",): "BIGINT",
+                    ("9007199254740993",): "BIGINT", ("-9223372036854775808", "1234.00000001"): "DECIMAL(38,8)",
+                    ("1", "2.5"): "DOUBLE"}
 SERVER_TYPES = {"bigint unsigned": "DECIMAL(38,0)", r"(tiny|small|medium|big)?int(eger|[ (].*)?|small|year": "BIGINT",
                 "real|float.*": "FLOAT", "double.*": "DOUBLE", "date": "DATE", "timestamptz|timestamp.* NULL": INSTANT,
-                "timestamp.*|datetime.*": "TIMESTAMP", "uuid": "UUID"}
+                "timestamp.*|datetime.*": "TIMESTAMP", "uuid": "UUID", "price": "DECIMAL(18,2)",
+                "money": "DECIMAL(38,2)", r"bit\(\d\)": "BIGINT", r"bit\(64\)": "DECIMAL(38,0)"}
 
 
 def ids_by_period(lake, table):
@@ -46,21 +52,24 @@ def day_of_2020(site, days):
 # ---- types ----
 
 def type_in_tier(kind, column):
+    if kind == "sqlite" and column.literals in SQLITE_BY_VALUES:
+        return SQLITE_BY_VALUES[column.literals]
     for pattern, name in (SQLITE_TYPES if kind == "sqlite" else SERVER_TYPES).items():
         if re.fullmatch(pattern, column.declared):
             return name
     if kind == "sqlite":
         return "VARCHAR"
-    if digits := re.fullmatch(r"(?:numeric|decimal)\((\d+),(-?\d+)\)( zerofill)?", column.declared):
-        precision, scale = int(digits[1]), int(digits[2])
-        return "VARCHAR" if precision > 38 else f"DECIMAL({18 if precision <= 18 else 38},{max(scale, 0)})"
+    if re.fullmatch(r"(numeric|decimal)(\(.*\))?( zerofill)?", column.declared):  # the scale is that of an export
+        digits = re.fullmatch(r"DECIMAL\((\d+),(\d+)\)", column.parquet)
+        return f"DECIMAL({18 if int(digits[1]) <= 18 else 38},{digits[2]})" if digits else "DOUBLE"
     if column.declared == "boolean":
         return "BOOLEAN" if kind == "postgres" else "BIGINT"
     return "BLOB" if column.parquet == "BLOB" else "VARCHAR"
 
 
 def check_raw_values(site, declared, raw_rows):
-    """A value in drover_raw is the database's text, or its bytes after \\x. Then makes it NULL in the twin."""
+    """A value in drover_raw is the database's text, or its bytes after \\x. Then makes it NULL in the twin,
+    unless the tier has the nearest value of its type."""
     columns = [c._replace(parquet=BAD_TEXT if c.parquet == BAD_TEXT else "VARCHAR") for c in declared
                if any(c.name in raw for raw in raw_rows)]
     assert columns
@@ -69,7 +78,8 @@ def check_raw_values(site, declared, raw_rows):
         for column, value in zip(columns, held):
             if column.name in raw:
                 assert raw[column.name].encode() in (value, b"\\x" + value.hex().encode()), (column, raw, value)
-                updates.append(f"UPDATE twin SET {column.name} = NULL WHERE id = {n};")
+                if not re.match("numeric|decimal|DATETIME", column.declared):
+                    updates.append(f"UPDATE twin SET {column.name} = NULL WHERE id = {n};")
     site.sql("\n".join(updates))
 
 
@@ -78,12 +88,12 @@ def every_value_is_kept_and_all_files_have_the_same_types(site):
     lake, declared = Lake(site), column_types.columns_of(site.kind)
     count = column_types.create(site, "typed", declared)
     column_types.create(site, "twin", declared)
-    for night in (f"id = {count}", "id = 1", "id = 2", "id > 2"):  # the first has only NULL
+    for night in (f"id < {count}", f"id = {count}"):  # the second has only NULL
         lake.purge("typed", night, "--tier-by", "none", batch=3)
     assert site.rows("typed") == []
 
     columns = [column._replace(parquet=type_in_tier(site.kind, column)) for column in declared]
-    assert len(lake.files("typed")) == 4
+    assert len(lake.files("typed")) == 2
     for path in lake.files("typed"):
         types = [row[1] for row in duckdb(f"FROM (DESCRIBE SELECT * EXCLUDE (id, drover_raw) FROM '{path}')")]
         check_equal("types", columns, [types], [[column.parquet for column in columns]])
@@ -187,9 +197,9 @@ def joined_and_cut_files_have_right_rows_and_statistics(site):
     site.fill("events", "id integer PRIMARY KEY, serial_no bigint, created date, amount decimal(24,2), sparse int,"
               " word varchar(20)", f"n, n, {day_of_2020(site, 'n - 1')}, (n - 15) / 4.0,"
               " CASE WHEN n % 3 > 0 THEN -n END, CASE WHEN n % 2 = 0 THEN 'ü' ELSE 'a' END", rows=50)
-    day, amount = ("VARCHAR", "DOUBLE") if site.kind == "sqlite" else ("DATE", "DECIMAL(38,2)")
+    amount = "DOUBLE" if site.kind == "sqlite" else "DECIMAL(38,2)"
     columns = [Column(name, "", kind, ()) for name, kind in (
-        ("serial_no", "BIGINT"), ("created", day), ("amount", amount), ("sparse", "BIGINT"), ("word", "VARCHAR"))]
+        ("serial_no", "BIGINT"), ("created", "DATE"), ("amount", amount), ("sparse", "BIGINT"), ("word", "VARCHAR"))]
     twin = held_by(site, "events", columns)
     for upto in (10, 20, 40):  # the last night closes January
         lake.purge("events", f"id <= {upto}")
@@ -203,25 +213,16 @@ def joined_and_cut_files_have_right_rows_and_statistics(site):
 
 # ---- migrations ----
 
-def change_type(site, column, declared):
-    if site.kind == "sqlite":
-        return (f"ALTER TABLE events RENAME {column} TO old; ALTER TABLE events ADD {column} {declared};"
-                f" UPDATE events SET {column} = old; ALTER TABLE events DROP old;")
-    if site.kind == "postgres":
-        return f"ALTER TABLE events ALTER {column} TYPE {declared} USING {column}::{declared};"
-    return f"ALTER TABLE events MODIFY {column} {declared};"
-
-
 @case(*ALL)
 def the_view_has_all_values_after_migrations(site):
     lake = Lake(site)
     site.fill("events", "id integer PRIMARY KEY, created date, n smallint, code int, gone varchar(9)",
               f"n, {day_of_2020(site, '(6 - n) * 20')}, n, n * 11, 'here'", rows=5)  # new files sort first
     nights = (("", False),
-              (change_type(site, "n", "bigint") + "UPDATE events SET n = 9007199254740993;", False),
+              (change_type(site, "events", "n", "bigint") + "UPDATE events SET n = 9007199254740993;", False),
               ("ALTER TABLE events ADD extra varchar(9); UPDATE events SET extra = 'new';", True),
               ("ALTER TABLE events DROP COLUMN gone;", False),
-              (change_type(site, "code", "varchar(9)") + "UPDATE events SET code = 'x55';", True))
+              (change_type(site, "events", "code", "varchar(9)") + "UPDATE events SET code = 'x55';", True))
     for n, (migration, warns) in enumerate(nights, 1):
         site.sql(migration)
         same("tier_schema" in lake.warnings("events", f"id = {n}"), warns, migration)
@@ -234,7 +235,7 @@ def the_view_has_all_values_after_migrations(site):
 
 
 @case("postgres", long=SERVERS)
-def the_view_rounds_nothing_when_a_type_changes(site):
+def the_view_loses_no_digit_when_a_type_changes(site):
     is_pg = site.kind == "postgres"
     changes = {  # the old type and value, and the new ones
         "scale": ("decimal(6,2)", "1.25", "decimal(18,17)", "0.12345678901234567"),
@@ -248,10 +249,13 @@ def the_view_rounds_nothing_when_a_type_changes(site):
     site.sql(f"CREATE TABLE events (id integer PRIMARY KEY, {', '.join(f'{n} {c[0]}' for n, c in changes.items())});"
              f" INSERT INTO events VALUES (1, {', '.join(c[1] for c in changes.values())});")
     lake.purge("events", "id = 1", "--tier-by", "none")
-    site.sql("".join(change_type(site, name, c[2]) for name, c in changes.items()) +
+    site.sql("".join(change_type(site, "events", name, c[2]) for name, c in changes.items()) +
              f"INSERT INTO events (id, {names}) VALUES (2, {', '.join(c[3] for c in changes.values())});")
     lake.purge("events", "id = 2")
-    rows = lake.query(f"SELECT {', '.join(f'{name}::VARCHAR' for name in changes)} FROM events ORDER BY id")
+    stored = {"wide": "coalesce(drover_stored_wide::VARCHAR, drover_stored_wide_v2::VARCHAR)",  # no type holds both
+              "ratio": "coalesce(drover_stored_ratio::VARCHAR, ratio::VARCHAR)"}
+    forms = ", ".join(stored.get(name, f"{name}::VARCHAR") for name in changes)
+    rows = lake.query(f"SELECT {forms} FROM events ORDER BY id")
     for (name, change), *found in zip(changes.items(), *rows):
         for text, literal in zip(found, change[1::2]):
             assert re.fullmatch(re.escape(literal.strip("'")) + r"(\.?0*| 00:00:00)", text), (name, text, literal)

@@ -11,11 +11,13 @@ SELECT attname::text, format_type(atttypid, atttypmod), base.name, NULL, NOT att
        CASE WHEN base.oid >= 16384 THEN (
            SELECT json_agg(json_build_array(a.attname, a.attnum, a.attrelid::int8) ORDER BY a.attnum)::text FROM pg_attribute a
            WHERE a.attrelid = (SELECT max(typrelid) FROM pg_type WHERE oid IN (base.oid, base.element))
-             AND a.attnum > 0 AND NOT a.attisdropped HAVING getdatabaseencoding() = 'UTF8' OR bool_and(a.attname ~ '^[ -~]*$')) END
+             AND a.attnum > 0 AND NOT a.attisdropped HAVING getdatabaseencoding() = 'UTF8' OR bool_and(a.attname ~ '^[ -~]*$')) END,
+       CASE WHEN y.typtype = 'd' AND base.oid < 16384 THEN format_type(base.oid, base.modifier) END
 FROM pg_attribute JOIN pg_type y ON y.oid = atttypid LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum, LATERAL (
-    WITH RECURSIVE chain(name, base, oid, element) AS (
-        SELECT y.typname, y.typbasetype, y.oid, y.typelem
-        UNION ALL SELECT next.* FROM chain, LATERAL (SELECT typname, typbasetype, oid, typelem FROM pg_type WHERE oid = chain.base LIMIT 1) next)
-    SELECT name::text, oid, element FROM chain WHERE base = 0) base
+    WITH RECURSIVE chain(name, base, oid, element, modifier, base_modifier) AS (
+        SELECT y.typname, y.typbasetype, y.oid, y.typelem, atttypmod, y.typtypmod
+        UNION ALL SELECT next.* FROM chain, LATERAL (
+            SELECT typname, typbasetype, oid, typelem, chain.base_modifier, typtypmod FROM pg_type WHERE oid = chain.base LIMIT 1) next)
+    SELECT name::text, oid, element, modifier FROM chain WHERE base = 0) base
 WHERE attrelid = (SELECT oid FROM t) AND attnum > 0 AND NOT attisdropped
 ORDER BY attnum
