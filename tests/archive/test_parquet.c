@@ -19,7 +19,8 @@
 /* The copy ends where the text does, so that ASan sees a read beyond it. */
 static bool convert(enum parquet_kind kind, const char *text, size_t length, uint64_t *bits_out)
 {
-    const struct parquet_type type = {kind, .precision = 4, .scale = 2, .notation = PARQUET_AS_FLOAT};
+    const struct parquet_type type = {kind, .precision = 4, .scale = 2,
+                                      .notation = PARQUET_AS_FLOAT};
     void *copy = dr_memdup(text, length);
     const struct dr_value value = {DR_V_TEXT, .data = copy, .len = length};
     struct parquet_value converted;
@@ -94,6 +95,44 @@ static void a_value_that_would_change_does_not_fit(void **state)
     }
 }
 
+static void the_scale_follows_the_values(void **state)
+{
+    static const struct {
+        const char *text[2];
+        int scale;
+    } cases[] = {
+        {{"0001.50000000000000000000", "-7"}, 18},
+        {{"0.33333333333333333333", "1"}, 20},
+        {{"0.333333333333333333333", "1"}, 24},
+        {{"1000000000000000000000000", "0"}, 0},
+        {{"1000000000000000000000000000000000000", "0.1"}, 1},
+        {{"0.1111111111111111111111111111111111111111", "1"}, 24},
+        {{"1000000000000000000000000", "0.33333333333333333333"}, -1},
+        {{"1.5", "NaN"}, -1},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct parquet_extent extent = {};
+        for (size_t k = 0; k < 2; k++) {
+            const char *text = cases[i].text[k];
+            const struct dr_value value = {DR_V_TEXT, .data = text, .len = strlen(text)};
+            parquet_measure(PARQUET_AS_DECIMAL, &value, &extent);
+        }
+        assert_int_equal(parquet_choose_scale(&extent, PARQUET_WIDE_SCALE), cases[i].scale);
+    }
+}
+
+static void the_name_of_a_domain_decides_nothing(void **state)
+{
+    static const char *const names[] = {"realized", "float_rate", "\"numeric(3,1)\"",
+                                        "money_amount", "bits"};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        const struct dr_sql_column column = {.type = names[i]}; /* as 0.6.0 archived it */
+        assert_false(parquet_is_narrow_float("postgresql", parquet_declared_type(&column)));
+        assert_false(parquet_parse_digits(parquet_declared_type(&column), &(long){}, &(long){}));
+        assert_int_equal(parquet_notation_of("postgresql", &column), PARQUET_AS_PLAIN);
+    }
+}
+
 /* Exports one row of PostgreSQL. Counts the warnings. The allocation `fail_at` fails, unless 0. */
 struct outcome {
     enum dr_code rc;
@@ -150,6 +189,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(floats_are_rounded_like_libc),
         cmocka_unit_test(a_value_that_would_change_does_not_fit),
+        cmocka_unit_test(the_scale_follows_the_values),
+        cmocka_unit_test(the_name_of_a_domain_decides_nothing),
         cmocka_unit_test(a_column_that_changes_its_type_is_reported),
     };
     return cmocka_run_group_tests(tests, nullptr, nullptr);

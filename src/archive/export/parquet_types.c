@@ -105,7 +105,8 @@ static void offer_loosely(struct choice *c, const struct dr_sql_column *column, 
     c->is_untyped = logical == DR_LOGICAL_OTHER;
 }
 
-static void offer_strictly(struct choice *c, const struct dr_sql_column *column, const char *type, const char *engine)
+static void offer_strictly(struct choice *c, const struct dr_sql_column *column, const char *type,
+                           const char *engine)
 {
     switch (column->logical) {
     case DR_LOGICAL_INTEGER:

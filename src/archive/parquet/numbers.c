@@ -49,7 +49,8 @@ struct dr_value parquet_plain_number(enum parquet_notation notation, const struc
         }
         return plain_unsigned(n, buf);
     }
-    if (notation != PARQUET_AS_BIT_TEXT || v->type != DR_V_TEXT || v->len == 0 || v->len > BITS_MAX) {
+    if (notation != PARQUET_AS_BIT_TEXT || v->type != DR_V_TEXT || v->len == 0 ||
+        v->len > BITS_MAX) {
         return *v;
     }
     for (size_t i = 0; i < v->len; i++) {
@@ -164,7 +165,8 @@ void parquet_measure(enum parquet_notation notation, const struct dr_value *v,
     if (notation == PARQUET_AS_FLOAT) {
         extent->has_inexact = true;
     } else if (plain.type == DR_V_INT) {
-        add_digits(extent, count_digits(plain.i < 0 ? 0 - (uint64_t)plain.i : (uint64_t)plain.i), 0);
+        add_digits(extent, count_digits(plain.i < 0 ? 0 - (uint64_t)plain.i : (uint64_t)plain.i),
+                   0);
     } else if (plain.type == DR_V_REAL) {
         measure_real(plain.r, extent);
     } else {

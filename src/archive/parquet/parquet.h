@@ -71,11 +71,11 @@ bool parquet_approximate(const struct parquet_type *type, const struct dr_value 
 constexpr int PARQUET_DOUBLE_DIGITS = 15; /* any decimal number with as many survives a double */
 constexpr int PARQUET_WIDE_SCALE = 18;    /* of a decimal that does not declare a usable one */
 
-struct parquet_extent { /* zeroed, it has seen no values */
+struct parquet_extent {  /* zeroed, it has seen no values */
     int whole, fraction; /* the most digits before and after the point, without needless zeros */
     bool has_numbers;
-    bool has_floats;  /* SQLite's storage class REAL */
-    bool has_inexact; /* numbers that no decimal holds, such as NaN */
+    bool has_floats;            /* SQLite's storage class REAL */
+    bool has_inexact;           /* numbers that no decimal holds, such as NaN */
     bool has_times, has_clocks; /* the second: a time of day */
     bool has_others;            /* neither numbers nor times */
 };

@@ -46,7 +46,8 @@ void thrift_empty(struct thrift *t, int id); /* a struct without fields */
 
 constexpr size_t PARQUET_NUMBER_BYTES = 32;
 
-/* Gives money and bits as an integer, or as plain digits in `buf`. Other values stay as they are. */
+/* Gives money and bits as an integer, or as plain digits in `buf`. Other values stay as they are.
+ */
 struct dr_value parquet_plain_number(enum parquet_notation notation, const struct dr_value *v,
                                      char buf[PARQUET_NUMBER_BYTES]);
 /* The shortest decimal number that is this double, without its sign. False if it needs more than

@@ -33,7 +33,8 @@ enum parquet_notation parquet_notation_of(const char *engine, const struct dr_sq
 {
     const char *type = parquet_declared_type(c);
     if (strcmp(engine, "sqlite") == 0) {
-        const bool is_time = strcasestr(type, "date") == type || strcasestr(type, "datetime") != nullptr ||
+        const bool is_time = strcasestr(type, "date") == type ||
+                             strcasestr(type, "datetime") != nullptr ||
                              strcasestr(type, "timestamp") != nullptr;
         if (c->logical == DR_LOGICAL_OTHER && is_time) {
             return PARQUET_AS_SQLITE_TIME;
@@ -73,7 +74,8 @@ bool parquet_parse_digits(const char *type, long *precision_out, long *scale_out
 
 bool parquet_is_narrow_float(const char *engine, const char *type)
 {
-    return strcmp(engine, "postgresql") == 0 ? strcmp(type, "real") == 0 : dr_starts_with(type, "float");
+    return strcmp(engine, "postgresql") == 0 ? strcmp(type, "real") == 0
+                                             : dr_starts_with(type, "float");
 }
 
 bool parquet_is_spatial(const char *type)

@@ -204,7 +204,8 @@ static bool convert_real(const struct parquet_type *type, const struct dr_value 
         return convert_decimal_to_double(c, out);
     }
     char text[FLOAT_TEXT_BYTES];
-    if (v->type != DR_V_TEXT || type->notation != PARQUET_AS_FLOAT || v->len == 0 || v->len >= sizeof text) {
+    if (v->type != DR_V_TEXT || type->notation != PARQUET_AS_FLOAT || v->len == 0 ||
+        v->len >= sizeof text) {
         return false;
     }
     double r = 0;

@@ -77,13 +77,13 @@ static void find_sources(struct encoder *e)
     e->source = dr_calloc(count + 1, sizeof *e->source);
     for (uint32_t i = 0; i < count; i++) {
         e->source[i] = (struct source){-1, e->parquet->field[i].type};
-        
     }
     for (uint32_t i = 0; i < t->archived->shape.column_count; i++) {
         if (t->index[i] != DR_TIER_OMITTED) {
             struct source *s = &e->source[t->index[i]];
             s->column = (int)i;
- s->type.notation = parquet_notation_of(t->archived->engine, &t->archived->shape.column[i]);
+            s->type.notation =
+                parquet_notation_of(t->archived->engine, &t->archived->shape.column[i]);
             s->type = t->mask[i] != nullptr ? bytes_type : s->type; /* a mask gives UTF-8 */
         }
     }

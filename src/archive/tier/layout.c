@@ -75,24 +75,26 @@ static int fit_column(json_t *layout, const struct tier_input *in)
 }
 
 void dr_tier_layout_fit(json_t *layout, const char *engine, const struct dr_sql_shape *shape,
-                        const struct dr_tier_values *values, const struct dr_tier_settings *s, int *index_out)
+                        const struct dr_tier_values *values, const struct dr_tier_settings *s,
+                        int *index_out)
 {
     for (uint32_t i = 0; i < shape->column_count; i++) {
         const struct dr_sql_column *c = &shape->column[i];
         const struct dr_mask *mask = dr_tier_mask_of(s, shape->table, c->name);
-        const struct tier_input in = {
-            .engine = engine,
-            .column = c,
-            .extent = values != nullptr && mask == nullptr ? values->extent[i] : (struct parquet_extent){},
-            .taken_at = values != nullptr ? values->taken_at : 0,
-            .is_masked = mask != nullptr && mask->kind != DR_MASK_NULL};
+        const struct tier_input in = {.engine = engine,
+                                      .column = c,
+                                      .extent = values != nullptr && mask == nullptr
+                                                    ? values->extent[i]
+                                                    : (struct parquet_extent){},
+                                      .taken_at = values != nullptr ? values->taken_at : 0,
+                                      .is_masked = mask != nullptr && mask->kind != DR_MASK_NULL};
         if (mask != nullptr || dr_tier_omits(s, shape->table, c->name)) {
             (void)json_object_set_new(json_object_get(layout, "hidden"), c->name, json_true());
         }
         index_out[i] = DR_TIER_OMITTED;
         if (!dr_tier_omits(s, shape->table, c->name)) {
             index_out[i] = fit_column(layout, &in);
-}
+        }
     }
 }
 

@@ -36,7 +36,8 @@ struct dr_tier_survey {
 /* Gives one entry for each table of `rows`, in the arena. It reads the rows, which blocks, and then
  * selects them all again. */
 DR_MUST enum dr_code dr_tier_measure(struct dr_rows *rows, const struct dr_tier_survey *survey,
-                                     struct dr_arena *a, struct dr_tier_values **out, struct dr_err *err);
+                                     struct dr_arena *a, struct dr_tier_values **out,
+                                     struct dr_err *err);
 
 json_t *dr_tier_layout_create(const struct dr_sql_shape *shape, const struct dr_tier_settings *s);
 void dr_tier_layout_set_keep(json_t *layout, const char *keep, dr_wall_ms now);
@@ -48,7 +49,8 @@ json_t *dr_tier_layout_find(const json_t *layouts, const struct dr_sql_shape *sh
 /* Appends the columns that the layout lacks, or has only with another type. Gives each column of
  * the shape its index in the layout, or DR_TIER_OMITTED. `values` is NULL in a plan. */
 void dr_tier_layout_fit(json_t *layout, const char *engine, const struct dr_sql_shape *shape,
-                        const struct dr_tier_values *values, const struct dr_tier_settings *s, int *index_out);
+                        const struct dr_tier_values *values, const struct dr_tier_settings *s,
+                        int *index_out);
 /* Whether it has columns of 0.6.0, of which it does not say whether their text is a number. */
 bool dr_tier_layout_lacks_uses(const json_t *layout);
 /* Fills that in from an archive, and adds no column. */
@@ -65,5 +67,5 @@ bool dr_tier_is_own_name(const char *name); /* whether some drover has given it 
 #define DR_TIER_DIALECTS "duckdb athena trino"
 /* Appends the statements that make the table in `folder` known there. `layouts` is the place's
  * {FOLDER: layout}. */
-void dr_tier_add_sql(const char *dialect, const char *place, const json_t *layouts, const char *folder,
-                     struct dr_str *out);
+void dr_tier_add_sql(const char *dialect, const char *place, const json_t *layouts,
+                     const char *folder, struct dr_str *out);

@@ -85,8 +85,10 @@ static void add_guard(const struct table *t, struct dr_str *out)
             tier_add_quoted(name, '\'', out);
         }
     }
-    dr_str_add(out, ") IS NULL THEN true\n  ELSE error('a column of the cold tier has a new type; print the "
-                    "views again with drover tier --sql duckdb') END");
+    dr_str_add(
+        out,
+        ") IS NULL THEN true\n  ELSE error('a column of the cold tier has a new type; print the "
+        "views again with drover tier --sql duckdb') END");
 }
 
 static void add_duckdb(const struct table *t, struct dr_str *out)
@@ -188,7 +190,8 @@ static void add_hive(const struct table *t, bool is_trino, struct dr_str *out)
     if (!needs_view) {
         return;
     }
-    dr_str_add(out, "-- If earlier statements made an external table with this name, drop it first.\n");
+    dr_str_add(out,
+               "-- If earlier statements made an external table with this name, drop it first.\n");
     begin_view(t->name, out);
     dr_str_addf(out, "%s" DR_TIER_RAW_COLUMN, dr_str_text(&list));
     if (has_periods(t)) {
@@ -205,8 +208,8 @@ static void add_hive(const struct table *t, bool is_trino, struct dr_str *out)
 static bool is_free(const json_t *layouts, const char *folder, const char *name)
 {
     DR_JSON_MEMBERS (other, layout, layouts) {
-        const bool is_namesake =
-            strcmp(other, folder) != 0 && strcasecmp(dr_json_get_string(layout, "table"), name) == 0;
+        const bool is_namesake = strcmp(other, folder) != 0 &&
+                                 strcasecmp(dr_json_get_string(layout, "table"), name) == 0;
         if (is_namesake || strcasecmp(other, name) == 0) {
             return false;
         }
@@ -214,8 +217,8 @@ static bool is_free(const json_t *layouts, const char *folder, const char *name)
     return name[0] != '\0';
 }
 
-void dr_tier_add_sql(const char *dialect, const char *place, const json_t *layouts, const char *folder,
-                     struct dr_str *out)
+void dr_tier_add_sql(const char *dialect, const char *place, const json_t *layouts,
+                     const char *folder, struct dr_str *out)
 {
     DR_AUTO(free) char *location = dr_asprintf("%s/%s/", place, folder);
     const json_t *layout = json_object_get(layouts, folder);

@@ -6,9 +6,11 @@
 
 constexpr uint64_t ASK_EVERY_ROWS = 256;
 
-static enum parquet_notation *list_notations(const struct dr_archived_table *table, struct dr_arena *a)
+static enum parquet_notation *list_notations(const struct dr_archived_table *table,
+                                             struct dr_arena *a)
 {
-    enum parquet_notation *notation = dr_arena_array(a, table->shape.column_count + 1, sizeof *notation);
+    enum parquet_notation *notation =
+        dr_arena_array(a, table->shape.column_count + 1, sizeof *notation);
     for (uint32_t i = 0; i < table->shape.column_count; i++) {
         notation[i] = parquet_notation_of(table->engine, &table->shape.column[i]);
     }
@@ -20,7 +22,8 @@ enum dr_code dr_tier_measure(struct dr_rows *rows, const struct dr_tier_survey *
 {
     const uint32_t count = dr_rows_table_count(rows);
     struct dr_tier_values *values = dr_arena_array(a, count + 1, sizeof *values);
-    enum parquet_notation **notation = dr_arena_array(a, count + 1, sizeof(enum parquet_notation *));
+    enum parquet_notation **notation =
+        dr_arena_array(a, count + 1, sizeof(enum parquet_notation *));
     for (uint32_t i = 0; i < count; i++) {
         const struct dr_archived_table *table = dr_rows_table_at(rows, i);
         const size_t bytes = (table->shape.column_count + 1) * sizeof *values[i].extent;

@@ -55,7 +55,8 @@ static bool is_wide_enough(const char *type, const struct parquet_extent *e)
 }
 
 /* Large numbers get no needless decimals, which leaves room for their sums. */
-static const char *wide_decimal(const struct parquet_extent *e, int preferred, char buf[TIER_TYPE_BYTES])
+static const char *wide_decimal(const struct parquet_extent *e, int preferred,
+                                char buf[TIER_TYPE_BYTES])
 {
     const int scale = parquet_choose_scale(e, e->whole > PARQUET_DOUBLE_DIGITS ? 0 : preferred);
     return scale < 0 ? "double" : name_decimal(PARQUET_DECIMAL_DIGITS, scale, buf);
@@ -76,7 +77,8 @@ static const char *decimal_type(const struct tier_input *in, char buf[TIER_TYPE_
     long scale = PARQUET_WIDE_SCALE;
     (void)parquet_parse_digits(parquet_declared_type(in->column), &precision, &scale);
     if (has_open_scale(in)) {
-        return wide_decimal(&in->extent, scale < PARQUET_WIDE_SCALE ? (int)scale : PARQUET_WIDE_SCALE, buf);
+        return wide_decimal(&in->extent,
+                            scale < PARQUET_WIDE_SCALE ? (int)scale : PARQUET_WIDE_SCALE, buf);
     }
     if (in->extent.has_inexact) { /* NaN makes a sum NaN, which NULL would not */
         return "double";
@@ -85,7 +87,8 @@ static const char *decimal_type(const struct tier_input *in, char buf[TIER_TYPE_
     return name_decimal(is_narrow ? PARQUET_INT64_DIGITS : PARQUET_DECIMAL_DIGITS, (int)scale, buf);
 }
 
-/* ---- SQLite, which keeps any number with a fraction as a double, and dates as text or numbers ---- */
+/* ---- SQLite, which keeps any number with a fraction as a double, and dates as text or numbers
+ * ---- */
 
 static bool is_sqlite(const struct tier_input *in)
 {
@@ -95,7 +98,8 @@ static bool is_sqlite(const struct tier_input *in)
 static bool is_sqlite_number(const struct dr_sql_column *c)
 {
     return c->logical == DR_LOGICAL_INTEGER || c->logical == DR_LOGICAL_DECIMAL ||
-           (c->logical == DR_LOGICAL_OTHER && strcasestr(parquet_declared_type(c), "bool") != nullptr);
+           (c->logical == DR_LOGICAL_OTHER &&
+            strcasestr(parquet_declared_type(c), "bool") != nullptr);
 }
 
 static const char *sqlite_number(const struct tier_input *in, char buf[TIER_TYPE_BYTES])
@@ -138,10 +142,12 @@ static bool sqlite_may_keep(const struct tier_input *in, const struct tier_versi
         return false;
     }
     if (strcmp(v->type, "string") == 0) {
-        return !is_sqlite_number(in->column) && !is_time && (v->extent.has_others || !e->has_numbers);
+        return !is_sqlite_number(in->column) && !is_time &&
+               (v->extent.has_others || !e->has_numbers);
     }
     if (dr_is_listed(v->type, "date timestamp")) {
-        return is_time && (strcmp(v->type, "timestamp") == 0 || (!e->has_clocks && !e->has_numbers));
+        return is_time &&
+               (strcmp(v->type, "timestamp") == 0 || (!e->has_clocks && !e->has_numbers));
     }
     if (!is_sqlite_number(in->column) && (e->has_times || (e->has_others && !is_time))) {
         return false;
@@ -149,7 +155,8 @@ static bool sqlite_may_keep(const struct tier_input *in, const struct tier_versi
     if (strcmp(v->type, "bigint") == 0) {
         return !e->has_floats;
     }
-    return strcmp(v->type, "double") == 0 ? e->whole <= PARQUET_DOUBLE_DIGITS : is_wide_enough(v->type, e);
+    return strcmp(v->type, "double") == 0 ? e->whole <= PARQUET_DOUBLE_DIGITS
+                                          : is_wide_enough(v->type, e);
 }
 
 /* ---- the choice ---- */
@@ -220,7 +227,8 @@ static const char *former_type(const struct tier_input *in)
         return "double";
     }
     const bool was_text = notation == PARQUET_AS_MONEY || notation == PARQUET_AS_BIT_TEXT ||
-                          has_open_scale(in) || (notation == PARQUET_AS_DECIMAL && c->domain_base != nullptr);
+                          has_open_scale(in) ||
+                          (notation == PARQUET_AS_DECIMAL && c->domain_base != nullptr);
     return was_text ? "string" : nullptr;
 }
 
@@ -235,10 +243,12 @@ static bool may_keep(const struct tier_input *in, const struct tier_version *v)
     if (continues_former(in, v)) {
         return true;
     }
-    return is_sqlite(in) ? sqlite_may_keep(in, v) : has_open_scale(in) && is_wide_enough(v->type, &in->extent);
+    return is_sqlite(in) ? sqlite_may_keep(in, v)
+                         : has_open_scale(in) && is_wide_enough(v->type, &in->extent);
 }
 
-const char *tier_choose_type(const json_t *layout, const struct tier_input *in, char buf[TIER_TYPE_BYTES])
+const char *tier_choose_type(const json_t *layout, const struct tier_input *in,
+                             char buf[TIER_TYPE_BYTES])
 {
     DR_AUTO(versions) struct tier_versions all = {};
     if (in->is_masked) {

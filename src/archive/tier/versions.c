@@ -26,23 +26,23 @@ static struct tier_version read_version(const json_t *layout, const json_t *colu
     const char *name = dr_json_get_string(column, "name");
     const char *type = dr_json_get_string(column, "type");
     const json_t *use = json_object_get(json_object_get(layout, "uses"), name);
-    return (struct tier_version){
-        .name = name,
-        .source = dr_json_get_string(column, "source"),
-        .type = type,
-        .meant = dr_json_get_text_or(use, "meant", type),
-        .notation = read_notation(use),
-        .extent = {.whole = (int)dr_json_get_integer(use, "whole"),
-                   .fraction = (int)dr_json_get_integer(use, "fraction"),
-                   .has_numbers = dr_json_get_flag(use, "numbers"),
-                   .has_floats = dr_json_get_flag(use, "floats"),
-                   .has_inexact = dr_json_get_flag(use, "inexact"),
-                   .has_times = dr_json_get_flag(use, "times"),
-                   .has_clocks = dr_json_get_flag(use, "clocks"),
-                   .has_others = dr_json_get_flag(use, "others")},
-        .is_unmeasured = use == nullptr || dr_json_get_flag(use, "unmeasured"),
-        .has_record = use != nullptr,
-        .used_at = dr_json_get_integer(use, "at")};
+    return (struct tier_version){.name = name,
+                                 .source = dr_json_get_string(column, "source"),
+                                 .type = type,
+                                 .meant = dr_json_get_text_or(use, "meant", type),
+                                 .notation = read_notation(use),
+                                 .extent = {.whole = (int)dr_json_get_integer(use, "whole"),
+                                            .fraction = (int)dr_json_get_integer(use, "fraction"),
+                                            .has_numbers = dr_json_get_flag(use, "numbers"),
+                                            .has_floats = dr_json_get_flag(use, "floats"),
+                                            .has_inexact = dr_json_get_flag(use, "inexact"),
+                                            .has_times = dr_json_get_flag(use, "times"),
+                                            .has_clocks = dr_json_get_flag(use, "clocks"),
+                                            .has_others = dr_json_get_flag(use, "others")},
+                                 .is_unmeasured =
+                                     use == nullptr || dr_json_get_flag(use, "unmeasured"),
+                                 .has_record = use != nullptr,
+                                 .used_at = dr_json_get_integer(use, "at")};
 }
 
 void tier_versions_init(struct tier_versions *all, const json_t *layout, const char *source)
@@ -76,8 +76,9 @@ static void set_flag(json_t *use, const char *key, bool is_set)
 void tier_save_version(json_t *layout, const struct tier_version *v)
 {
     const struct parquet_extent *e = &v->extent;
-    json_t *use = json_pack("{s:I, s:s, s:s, s:i, s:i}", "at", (json_int_t)v->used_at, "meant", v->meant,
-                            "notation", notation_names[v->notation], "whole", e->whole, "fraction", e->fraction);
+    json_t *use = json_pack("{s:I, s:s, s:s, s:i, s:i}", "at", (json_int_t)v->used_at, "meant",
+                            v->meant, "notation", notation_names[v->notation], "whole", e->whole,
+                            "fraction", e->fraction);
     set_flag(use, "numbers", e->has_numbers);
     set_flag(use, "floats", e->has_floats);
     set_flag(use, "inexact", e->has_inexact);
@@ -93,5 +94,6 @@ void tier_save_version(json_t *layout, const struct tier_version *v)
 
 bool dr_tier_layout_lacks_uses(const json_t *layout)
 {
-    return json_object_size(json_object_get(layout, "uses")) < dr_json_get_length(layout, "columns");
+    return json_object_size(json_object_get(layout, "uses")) <
+           dr_json_get_length(layout, "columns");
 }

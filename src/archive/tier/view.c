@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Joins the versions of a column into one column of a view. Pure.
  *
- * The view's column is of the same family as the table's column is today: a number, a time, or text.
- * Within the family it gets a type that holds all versions, so a migration that narrows a column
- * rounds no old value. Where a conversion may lose something, as that of text to a number does, the
- * view also shows that version as it is stored. */
+ * The view's column is of the same family as the table's column is today: a number, a time, or
+ * text. Within the family it gets a type that holds all versions, so a migration that narrows a
+ * column rounds no old value. Where a conversion may lose something, as that of text to a number
+ * does, the view also shows that version as it is stored. */
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -48,9 +48,10 @@ static const struct dialect trino = {
     .bit_text_to_number = "from_base(#, 2)",
     .bit_bytes_to_number = "from_base(to_hex(#), 16)",
     .switch_zone = "#",
-    .text_to_timestamp = "CASE WHEN regexp_like(#, ':.*[Z+-]') THEN CAST(TRY(from_iso8601_timestamp("
-                         "replace(#, ' ', 'T'))) AT TIME ZONE 'UTC' AS timestamp) "
-                         "ELSE TRY_CAST(replace(#, 'T', ' ') AS timestamp) END",
+    .text_to_timestamp =
+        "CASE WHEN regexp_like(#, ':.*[Z+-]') THEN CAST(TRY(from_iso8601_timestamp("
+        "replace(#, ' ', 'T'))) AT TIME ZONE 'UTC' AS timestamp) "
+        "ELSE TRY_CAST(replace(#, 'T', ' ') AS timestamp) END",
     .text_to_uuid = "TRY(from_hex(replace(#, '-', '')))",
     .instant_to_text = "CAST(# AS varchar) || '+00'",
     .uuid_to_text = "CAST(CAST(# AS uuid) AS varchar)",
@@ -62,8 +63,8 @@ const char *tier_sql_type(const char *type, bool is_duckdb)
     static const struct {
         const char *own, *duckdb, *trino;
     } names[] = {
-        {"float", "float", "real"},      {"timestamptz", "timestamptz", "timestamp"},
-        {"uuid", "uuid", "varbinary"},   {"binary", "blob", "varbinary"},
+        {"float", "float", "real"},       {"timestamptz", "timestamptz", "timestamp"},
+        {"uuid", "uuid", "varbinary"},    {"binary", "blob", "varbinary"},
         {"string", "varchar", "varchar"},
     };
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
@@ -149,7 +150,8 @@ static const char *join_numbers(const struct tier_versions *all, char buf[TIER_T
     bool fits_bigint = true;
     for (const struct tier_version *v = all->at; v < all->at + all->count; v++) {
         const struct parquet_extent e = extent_of(v);
-        const bool is_whole_text = is(v->meant, "string") && e.fraction == 0 && e.whole < BIGINT_DIGITS;
+        const bool is_whole_text =
+            is(v->meant, "string") && e.fraction == 0 && e.whole < BIGINT_DIGITS;
         parquet_join_extent(&extent, &e);
         scale = MAX(scale, scale_of(v));
         fits_bigint &= dr_is_listed(v->meant, "bigint boolean") || is_whole_text;
@@ -166,7 +168,8 @@ static const char *join_numbers(const struct tier_versions *all, char buf[TIER_T
     return scale < 0 ? "double" : buf;
 }
 
-static const char *join_types(const struct tier_versions *all, bool was_hidden, char buf[TIER_TYPE_BYTES])
+static const char *join_types(const struct tier_versions *all, bool was_hidden,
+                              char buf[TIER_TYPE_BYTES])
 {
     const char *today = all->current->meant;
     bool are_alike = true;
@@ -199,9 +202,11 @@ static void wrap(struct dr_str *expression, const char *pattern)
     }
 }
 
-static void cast(const struct dialect *d, struct dr_str *expression, const char *verb, const char *type)
+static void cast(const struct dialect *d, struct dr_str *expression, const char *verb,
+                 const char *type)
 {
-    DR_AUTO(free) char *pattern = dr_asprintf("%s(# AS %s)", verb, tier_sql_type(type, d->is_duckdb));
+    DR_AUTO(free)
+    char *pattern = dr_asprintf("%s(# AS %s)", verb, tier_sql_type(type, d->is_duckdb));
     wrap(expression, pattern);
 }
 
@@ -238,8 +243,8 @@ static void convert_to_time(const struct dialect *d, const struct tier_version *
     }
 }
 
-static void convert_to_number(const struct dialect *d, const struct tier_version *v, const char *type,
-                              struct dr_str *x)
+static void convert_to_number(const struct dialect *d, const struct tier_version *v,
+                              const char *type, struct dr_str *x)
 {
     const bool is_text = is(v->type, "string");
     if (is(v->type, "binary")) {
@@ -322,8 +327,8 @@ static const char *name_in_view(const json_t *layout, const struct tier_versions
 }
 
 /* Returns whether it is more than the column of the files. */
-static bool add_column(const struct dialect *d, const json_t *layout, const char *source, const char *name,
-                       struct dr_str *out, struct dr_str *stored_out)
+static bool add_column(const struct dialect *d, const json_t *layout, const char *source,
+                       const char *name, struct dr_str *out, struct dr_str *stored_out)
 {
     DR_AUTO(versions) struct tier_versions all = {};
     char buf[TIER_TYPE_BYTES];

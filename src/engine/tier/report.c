@@ -187,7 +187,9 @@ static enum dr_code add_place(struct dr_queue *q, const struct dr_tier_question 
                          question,
                          dr_json_get_string(entry, "place"),
                          dr_json_get_flag(entry, "locked"),
-                         json_array(), json_array(), nullptr};
+                         json_array(),
+                         json_array(),
+                         nullptr};
     DR_AUTO(json) json_t *layouts = nullptr;
     DR_TRY(dr_queue_tier_layouts(q, r.place, &layouts, err));
     r.layouts = layouts;

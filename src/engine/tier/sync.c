@@ -6,8 +6,9 @@
  * the recorded part by its digest. Only what differs is written. So the first run, a run after a
  * crash, a rollback and an erasure are all the same work, and repeating it changes nothing.
  *
- * That costs two readings of the archive each time, the first for the types of its columns. A round is known by its first frame, and later
- * runs keep the recorded rounds, so that a change in one leaves the others alone. */
+ * That costs two readings of the archive each time, the first for the types of its columns. A round
+ * is known by its first frame, and later runs keep the recorded rounds, so that a change in one
+ * leaves the others alone. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -82,24 +83,27 @@ static void apply_settings(const struct sync *s, const struct dr_sql_shape *shap
 }
 
 /* The plan cannot foresee a version that only the values call for. */
-static enum dr_code note_new_versions(const struct sync *s, const char *folder, const json_t *layout,
-                                      size_t known, struct dr_err *err)
+static enum dr_code note_new_versions(const struct sync *s, const char *folder,
+                                      const json_t *layout, size_t known, struct dr_err *err)
 {
     const json_t *columns = json_object_get(layout, "columns");
     for (size_t i = known; known > 0 && i < json_array_size(columns); i++) {
         const json_t *c = json_array_get(columns, i);
         const char *name = dr_json_get_string(c, "name");
         if (!dr_json_has_text(c, "source", name)) {
-            DR_AUTO(free) char *note = dr_asprintf(
-                "in the cold tier, %s.%s continues as %s with the type %s; print the views again with drover tier --sql",
-                folder, dr_json_get_string(c, "source"), name, dr_json_get_string(c, "type"));
+            DR_AUTO(free)
+            char *note = dr_asprintf("in the cold tier, %s.%s continues as %s with the type %s; "
+                                     "print the views again with drover tier --sql duckdb",
+                                     folder, dr_json_get_string(c, "source"), name,
+                                     dr_json_get_string(c, "type"));
             DR_TRY(dr_queue_note(s->work->queue, s->op.id, DR_NOTE_WARNING, note, err));
         }
     }
     return DR_OK;
 }
 
-static enum dr_code add_table(struct sync *s, const struct dr_archived_table *archived, const struct dr_tier_values *values, struct dr_err *err)
+static enum dr_code add_table(struct sync *s, const struct dr_archived_table *archived,
+                              const struct dr_tier_values *values, struct dr_err *err)
 {
     struct tier_work *w = s->work;
     const struct dr_sql_shape *shape = &archived->shape;
@@ -152,7 +156,8 @@ static enum dr_code open_archive(struct sync *s, struct dr_err *err)
     DR_TRY(dr_queue_tier_has_returns(q, s->op.id, &s->has_returns, err));
     DR_TRY(dr_archive_view_open_whole(q, &s->op, &s->rows, err));
     dr_rows_trust_probes(s->rows);
-    const struct dr_tier_survey survey = {.taken_at = s->op.started_at, .go_on = tier_go_on, .arg = s->work};
+    const struct dr_tier_survey survey = {
+        .taken_at = s->op.started_at, .go_on = tier_go_on, .arg = s->work};
     struct dr_tier_values *values = nullptr;
     DR_TRY(dr_tier_measure(s->rows, &survey, s->arena, &values, err));
     const uint32_t count = dr_rows_table_count(s->rows);
@@ -358,9 +363,9 @@ static enum dr_code project(struct sync *s, struct dr_err *err)
 
 static enum dr_code note_raw_values(const struct sync *s, struct dr_err *err)
 {
-    static const char note[] =
-        "some values do not fit their column's type in the cold tier; they are rounded or NULL there, and "
-        "kept as text in the column " DR_TIER_RAW_COLUMN;
+    static const char note[] = "some values do not fit their column's type in the cold tier; they "
+                               "are rounded or NULL there, and "
+                               "kept as text in the column " DR_TIER_RAW_COLUMN;
     return s->raw_values == 0 ? DR_OK
                               : dr_queue_note(s->work->queue, s->op.id, DR_NOTE_WARNING, note, err);
 }

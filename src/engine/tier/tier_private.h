@@ -101,8 +101,8 @@ DR_MUST enum dr_code tier_guard_held_rows(struct dr_queue *q, const struct dr_op
 /* ---- views.c ---- */
 
 /* Like dr_tier_add_sql for the table of `files`, which are at least one. May complete `layouts`. */
-void tier_add_views(struct dr_queue *q, const char *dialect, const char *place, const json_t *layouts,
-                    struct dr_tier_files *files, struct dr_str *out);
+void tier_add_views(struct dr_queue *q, const char *dialect, const char *place,
+                    const json_t *layouts, struct dr_tier_files *files, struct dr_str *out);
 
 /* ---- check.c ---- */
 

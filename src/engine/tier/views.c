@@ -47,13 +47,14 @@ static enum dr_code learn_uses(struct dr_queue *q, const char *place, const json
     return rc;
 }
 
-void tier_add_views(struct dr_queue *q, const char *dialect, const char *place, const json_t *layouts,
-                    struct dr_tier_files *files, struct dr_str *out)
+void tier_add_views(struct dr_queue *q, const char *dialect, const char *place,
+                    const json_t *layouts, struct dr_tier_files *files, struct dr_str *out)
 {
     const char *folder = files->at[0]->folder;
     if (dr_tier_layout_lacks_uses(json_object_get(layouts, folder)) &&
         learn_uses(q, place, layouts, files, &(struct dr_err){}) != DR_OK) {
-        dr_str_add(out, "-- The archive cannot be read, so numbers that drover 0.6.0 wrote as text may be text here.\n");
+        dr_str_add(out, "-- The archive cannot be read, so numbers that drover 0.6.0 wrote as text "
+                        "may be text here.\n");
     }
     dr_tier_add_sql(dialect, place, layouts, folder, out);
 }

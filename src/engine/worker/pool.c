@@ -163,7 +163,8 @@ static void wait_for_room(struct pool *p, const char *reason)
     }
 }
 
-uint64_t dr_pool_wait_for_tier(struct pool *p, dr_wall_ms since, uint64_t delay_ms, const struct dr_err *why)
+uint64_t dr_pool_wait_for_tier(struct pool *p, dr_wall_ms since, uint64_t delay_ms,
+                               const struct dr_err *why)
 {
     if (p->config->is_forever) {
         return delay_ms;

@@ -459,7 +459,8 @@ void dr_pool_note(struct pool *p, enum dr_code rc, const struct dr_err *err);
 
 /* A step has found the disk of its cold tier full since `since`. This ends a command as a full data
  * folder does. Returns the time until the step's next try, which is at most `delay_ms`. */
-uint64_t dr_pool_wait_for_tier(struct pool *p, dr_wall_ms since, uint64_t delay_ms, const struct dr_err *why);
+uint64_t dr_pool_wait_for_tier(struct pool *p, dr_wall_ms since, uint64_t delay_ms,
+                               const struct dr_err *why);
 
 /* --- stores.c --- */
 

@@ -105,7 +105,7 @@ static struct dr_sql_column parse_column(struct parser *p, const json_t *j)
     struct dr_sql_column c = {.name = copy_field(p, j, "name", true),
                               .type = copy_field(p, j, "type", false),
                               .domain_base = copy_field(p, j, "base", false),
-.charset = copy_field(p, j, "charset", false),
+                              .charset = copy_field(p, j, "charset", false),
                               .after = copy_field(p, j, "after", false),
                               .number = dr_json_get_integer(j, "number"),
                               .is_generated = dr_json_get_flag(j, "generated"),

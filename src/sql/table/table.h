@@ -21,7 +21,7 @@ enum dr_logical_type {
 /* A column of today's table, or of a shape. A shape has only the fields down to `is_rowid`. */
 struct dr_sql_column {
     const char *name;
-    const char *type; /* as declared; NULL in a shape of format 1 */
+    const char *type;        /* as declared; NULL in a shape of format 1 */
     const char *domain_base; /* of a domain, the type under all domains: "numeric(12,2)"; or NULL */
     enum dr_logical_type logical;
     const char *charset; /* of the bytes that `read` gives; NULL: it gives UTF-8, or not text */
