@@ -38,7 +38,7 @@ enum dr_code dr_tier_measure(struct dr_rows *rows, const struct dr_tier_survey *
     DR_TRY(dr_rows_next(rows, &row, err));
     for (uint64_t n = 1; row != nullptr && n != survey->rows_max; n++) {
         while (dr_rows_table_at(rows, at) != row->table) {
-            at = (at + 1) % count;
+            at = at + 1 < count ? at + 1 : 0;
         }
         for (uint32_t i = 0; i < row->table->shape.column_count; i++) {
             parquet_measure(notation[at][i], &row->value[i], &values[at].extent[i]);

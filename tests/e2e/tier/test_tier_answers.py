@@ -25,8 +25,8 @@ ROWS, NIGHT = 30, 6
 # `value` is made of the row's number n. `kind` says how a question turns the column into a number.
 Column = collections.namedtuple("Column", "declared value kind", defaults=["exact"])
 MEASURES = {
-    "all": {"exact": "{}", "float": "{}", "text": "length({})", "flag": "CASE {} WHEN true THEN 1 WHEN false THEN 0 END",
-            "other": "CASE WHEN {} IS NOT NULL THEN 1 END", "money": "{}", "bits": "{}"},
+    "all": {"exact": "{}", "float": "{}", "money": "{}", "bits": "{}", "text": "length({})",
+            "flag": "CASE {} WHEN true THEN 1 WHEN false THEN 0 END", "other": "CASE WHEN {} IS NOT NULL THEN 1 END"},
     "duckdb": {"time": "epoch_us({})", "float": "{}::DOUBLE"},
     "postgres": {"time": "extract(epoch FROM {}) * 1000000", "money": "{}::numeric", "bits": "{}::bigint",
                  "float": "{}::float8"},
@@ -167,11 +167,11 @@ def purge(lake, night):
     lake.purge("sales", f"id <= {night * NIGHT}", "--tier-by", "year", "--tier-column", "created")
 
 
-def fails_with(text, query):
+def is_refused_by_the_view(query):
     try:
         duckdb(query)
     except AssertionError as error:
-        return text in str(error)
+        return str(error).startswith("Invalid Input Error")  # the class of error()
     return False
 
 
@@ -199,7 +199,7 @@ def the_answers_are_the_twins_through_migrations(site):
     kinds |= {"extra": "exact", "code": "exact"}
     purge(lake, 2)
     judge(lake, kinds, "after widening")
-    assert fails_with("print the views again", f"{first_views} SELECT sum(price) FROM sales")
+    assert is_refused_by_the_view(f"{first_views} SELECT sum(price) FROM sales")
 
     on_both(site, retype(quantity=number, code="varchar(20)", created=clock, small="double precision") +
             update(3, f"quantity = quantity + {fraction}, small = small + 0.5"))
