@@ -1,8 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Gives a table's columns their names and types in a tier. Pure.
- *
- * A type follows from the declaration alone, never from values, and is as wide as its family
- * allows. So most migrations that widen a column change nothing here. */
+/* Gives a table's columns their names in a tier. Pure. */
 #include "archive/tier/layout.h"
 
 #include <ctype.h>
@@ -12,106 +9,14 @@
 #include <strings.h>
 
 #include "archive/tier/names.h"
+#include "archive/tier/types_private.h"
 #include "base/backoff.h"
 #include "base/json_build.h"
 #include "base/words.h"
-#include "sql/text/dialect.h"
 
-constexpr size_t TYPE_BYTES = 32;
 constexpr size_t FOLDER_BYTES_MAX = 200;
 
 static const char file_prefix[] = "drover-";
-
-/* ---- types ---- */
-
-static const char *decimal_type(const char *declared, char buf[TYPE_BYTES])
-{
-    long precision = 0;
-    long scale = 0;
-    if (!parquet_parse_digits(declared, &precision, &scale) || precision > PARQUET_DECIMAL_DIGITS) {
-        return "string";
-    }
-    const bool is_narrow = precision <= PARQUET_INT64_DIGITS;
-    (void)snprintf(buf, TYPE_BYTES, "decimal(%d,%d)",
-                   is_narrow ? PARQUET_INT64_DIGITS : PARQUET_DECIMAL_DIGITS, (int)scale);
-    return buf;
-}
-
-/* SQLite keeps any number with a fraction as a double, and dates as text or as numbers. */
-static const char *sqlite_type(const struct dr_sql_column *c, const char *declared)
-{
-    if (c->logical == DR_LOGICAL_INTEGER || strcasestr(declared, "bool") != nullptr) {
-        return "bigint";
-    }
-    if (c->logical == DR_LOGICAL_FLOAT || c->logical == DR_LOGICAL_DECIMAL) {
-        return "double";
-    }
-    return c->logical == DR_LOGICAL_BINARY ? "binary" : "string";
-}
-
-static const char *type_of(const char *engine, const struct dr_sql_column *c, char buf[TYPE_BYTES])
-{
-    const char *declared = dr_or_empty(c->type);
-    enum dr_dialect dialect = DR_SQL_MARIADB;
-    (void)dr_sql_find_dialect(engine, &dialect);
-    if (dialect == DR_SQL_SQLITE) {
-        return sqlite_type(c, declared);
-    }
-    switch (c->logical) {
-    case DR_LOGICAL_INTEGER:
-        return dr_starts_with(declared, "bigint") && strstr(declared, " unsigned") != nullptr
-                   ? "decimal(38,0)"
-                   : "bigint";
-    case DR_LOGICAL_DECIMAL:
-        return decimal_type(declared, buf);
-    case DR_LOGICAL_FLOAT:
-        return parquet_is_narrow_float(declared) ? "float" : "double";
-    case DR_LOGICAL_BOOLEAN:
-        return "boolean";
-    case DR_LOGICAL_DATE:
-        return "date";
-    case DR_LOGICAL_TIMESTAMP:
-        return "timestamp";
-    case DR_LOGICAL_TIMESTAMPTZ:
-        return "timestamptz";
-    case DR_LOGICAL_UUID:
-        return "uuid";
-    case DR_LOGICAL_BINARY:
-        return "binary";
-    case DR_LOGICAL_OTHER:
-        return dialect == DR_SQL_MARIADB && parquet_is_spatial(declared) ? "binary" : "string";
-    case DR_LOGICAL_TEXT:
-    case DR_LOGICAL_TIME:
-    case DR_LOGICAL_JSON:
-        break;
-    }
-    return "string";
-}
-
-struct parquet_type dr_tier_parse_type(const char *name)
-{
-    static const struct {
-        const char *name;
-        enum parquet_kind kind;
-    } kinds[] = {
-        {"boolean", PARQUET_BOOLEAN},     {"bigint", PARQUET_INT64},
-        {"float", PARQUET_FLOAT},         {"double", PARQUET_DOUBLE},
-        {"date", PARQUET_DATE},           {"timestamp", PARQUET_TIMESTAMP},
-        {"timestamptz", PARQUET_INSTANT}, {"uuid", PARQUET_UUID},
-        {"binary", PARQUET_BINARY},
-    };
-    long precision = 0;
-    long scale = 0;
-    if (parquet_parse_digits(name, &precision, &scale)) {
-        return (struct parquet_type){PARQUET_DECIMAL, (int)precision, .scale = (int)scale};
-    }
-    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
-        if (strcmp(name, kinds[i].name) == 0) {
-            return (struct parquet_type){.kind = kinds[i].kind, .has_infinity = true};
-        }
-    }
-    return (struct parquet_type){.kind = PARQUET_STRING};
-}
 
 /* ---- columns ---- */
 
@@ -177,24 +82,40 @@ static void note_hidden(json_t *layout, const char *source, const struct dr_mask
     json_decref(rule);
 }
 
+static int fit_column(json_t *layout, const struct tier_input *in)
+{
+    char buf[TIER_TYPE_BYTES];
+    const size_t known = dr_json_get_length(layout, "columns");
+    const char *type = tier_choose_type(layout, in, buf);
+    const int index = find_or_add(layout, in->column->name, type);
+    tier_note_use(layout, in, type, (size_t)index == known);
+    return index;
+}
+
 void dr_tier_layout_fit(json_t *layout, const char *engine, const struct dr_sql_shape *shape,
-                        const struct dr_tier_settings *s, dr_wall_ms at, int *index_out)
+                        const struct dr_tier_values *values, const struct dr_tier_settings *s,
+                        dr_wall_ms at, int *index_out)
 {
     for (uint32_t i = 0; i < shape->column_count; i++) {
-        char buf[TYPE_BYTES];
         const struct dr_sql_column *c = &shape->column[i];
         const struct dr_mask *mask = dr_tier_mask_of(s, shape->table, c->name);
-        const bool becomes_text = mask != nullptr && mask->kind != DR_MASK_NULL;
         const char *today = dr_tier_name_today(layout, c->name, at);
-        const char *source = today != nullptr ? today : c->name;
+        struct dr_sql_column renamed = *c;
+        renamed.name = today != nullptr ? today : c->name;
+        const struct tier_input in = {.engine = engine,
+                                      .column = &renamed,
+                                      .extent = values != nullptr && mask == nullptr
+                                                    ? values->extent[i]
+                                                    : (struct parquet_extent){},
+                                      .taken_at = values != nullptr ? values->taken_at : 0,
+                                      .is_masked = mask != nullptr && mask->kind != DR_MASK_NULL};
         if (mask != nullptr || dr_tier_omits(s, shape->table, c->name)) {
-            note_hidden(layout, source, dr_tier_omits(s, shape->table, c->name) ? nullptr : mask, s,
-                        at);
+            note_hidden(layout, renamed.name,
+                        dr_tier_omits(s, shape->table, c->name) ? nullptr : mask, s, at);
         }
         index_out[i] = DR_TIER_OMITTED;
         if (!dr_tier_omits(s, shape->table, c->name)) {
-            index_out[i] =
-                find_or_add(layout, source, becomes_text ? "string" : type_of(engine, c, buf));
+            index_out[i] = fit_column(layout, &in);
         }
     }
 }
