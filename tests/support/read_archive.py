@@ -13,7 +13,8 @@ import struct
 import sys
 
 MAGIC = bytes.fromhex("F74446FE")
-FRAME, CERTAIN, PROBABLE, SEAL = 1, 2, 3, 4
+FRAME, CERTAIN, PROBABLE, SEAL, MOVED, VACANCY = 1, 2, 3, 4, 6, 7
+REWRITTEN, ERASED_KEY = 2, b"\xfferased".hex()
 OUTCOMES = {CERTAIN: ("unknown", "deleted", "stayed"), PROBABLE: ("unknown", "probably deleted", "probably stayed")}
 
 xxh3 = ctypes.CDLL("libxxhash.so.0").XXH3_64bits_withSeed
@@ -103,6 +104,7 @@ def read_segment(data, uid, step, key=None):
                 "<BHQQIIIIQQ", data, at + 5)
             end = at + 56 + sections + size
             payload = data[end - size:end]
+            flags &= ~REWRITTEN
             assert (flags, owner) == (int(bool(key) and kind != SEAL), checksum(f"{uid}/{step}".encode()))
             assert (body, own) == (checksum(data[at + 56:end]), checksum(data[at:at + 48]))
             if flags and sections:
@@ -112,11 +114,19 @@ def read_segment(data, uid, step, key=None):
         if kind == FRAME:
             assert number == len(frames)
             frames.append(read_frame(payload, raw_bytes, count, data[at + 4] != 1) | {"offset": at, "end": end})
+        elif kind == VACANCY and number == len(frames):
+            frames.append({"items": [None] * count, "outcomes": ["unknown"] * count, "note": None})
+        elif kind == MOVED:
+            moved = read_frame(payload, raw_bytes, count, True)
+            frames[number].update(schema=moved["schema"], items=moved["items"], offset=at, end=end)
         elif kind == SEAL:
             assert struct.unpack("<QQ", payload) == (sum(len(f["items"]) for f in frames), total)
         elif kind in OUTCOMES:
             apply_note(frames[number], kind, payload)
         total, at = checksum(struct.pack("<QQ", total, own)), end
+    for frame in frames:
+        frame["outcomes"] = ["erased" if item["key"] == ERASED_KEY else outcome
+                             for item, outcome in zip(frame["items"], frame["outcomes"], strict=True)]
     return frames, total
 
 

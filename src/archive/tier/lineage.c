@@ -130,5 +130,6 @@ enum dr_likeness dr_lineage_compare(const struct dr_sql_shape *old,
     if (is_copy && unchanged >= TELLING_COLUMNS_MIN) {
         return DR_SAME_TABLE;
     }
-    return 2 * common > old->column_count ? DR_ALIKE : DR_UNLIKE;
+    const bool shares_most = 2 * common > old->column_count && 2 * common >= today->column_count;
+    return shares_most ? DR_ALIKE : DR_UNLIKE;
 }

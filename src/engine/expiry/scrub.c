@@ -210,7 +210,8 @@ static bool erase_keys(void *arg, struct dr_archive_item *item, uint64_t count)
 {
     bool has_changed = false;
     for (uint64_t i = 0; i < count; i++) {
-        if (has_identifier(arg, item[i].key, item[i].key_len)) {
+        if (has_identifier(arg, item[i].key, item[i].key_len) ||
+            has_identifier(arg, item[i].value, item[i].value_len)) {
             has_changed = erase_all(nullptr, &item[i], 1);
         }
     }

@@ -86,8 +86,11 @@ enum dr_code dr_sample_add_batch(struct dr_sample *s, const struct dr_batch *bat
     DR_AUTO(free) struct dr_archive_item *item = dr_calloc(batch->count, sizeof *item);
     for (uint64_t i = 0; i < batch->count; i++) {
         const struct dr_item *from = &batch->item[i];
-        item[i] = (struct dr_archive_item){from->key,       from->value,        from->key_len,
-                                           from->value_len, DR_ARCHIVE_DELETED, DR_ARCHIVE_UNKNOWN};
+        item[i] = (struct dr_archive_item){.key = from->key,
+                                           .value = from->value,
+                                           .key_len = from->key_len,
+                                           .value_len = from->value_len,
+                                           .outcome = DR_ARCHIVE_DELETED};
     }
     DR_TRY(dr_rows_open_items(batch->schema, item, batch->count, &rows, err));
     const enum dr_code rc =
