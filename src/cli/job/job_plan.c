@@ -10,6 +10,7 @@
 #include "cli/work/work.h"
 #include "engine/job/refusals.h"
 #include "engine/job/sample.h"
+#include "engine/privacy/subject/subject.h"
 
 constexpr int STEPS_SHOWN_DEFAULT = 20;
 
@@ -26,6 +27,13 @@ static void collect_refusals(struct dr_cli *c, struct dr_prepared *p, struct dr_
     }
 }
 
+/* Opening the catalog takes the data folder, which a daemon may own. An erasure is planned without.
+ */
+static bool plans_with_catalog(const struct dr_kind *kind)
+{
+    return kind != dr_subject_service()->kind;
+}
+
 enum dr_code dr_cli_prepare(struct dr_cli *c, json_t *job, const char *name,
                             struct dr_prepared *out, struct dr_err *err)
 {
@@ -37,8 +45,9 @@ enum dr_code dr_cli_prepare(struct dr_cli *c, json_t *job, const char *name,
         out->request->is_dry_run = is_dry_run;
         DR_TRY(c->served->call->may_plan(c->served->call->call, out, err));
     }
-    if (dr_cli_needs_catalog(out->job)) {
-        DR_TRY(dr_cli_open_catalog(c, c->is_dry_run || dr_command_is(c->command, "plan"), err));
+    const bool is_looking = c->is_dry_run || dr_command_is(c->command, "plan");
+    if (dr_cli_needs_catalog(out->job) && (!is_looking || plans_with_catalog(out->request->kind))) {
+        DR_TRY(dr_cli_open_catalog(c, is_looking, err));
     }
     if (out->request->source_op != 0) {
         DR_TRY(dr_cli_queue(c, true, err));

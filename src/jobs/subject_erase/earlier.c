@@ -35,6 +35,18 @@ static enum dr_code refuse_unfinished(const struct preparer *p, size_t person, i
                    op.id, person + 1, op.id);
 }
 
+/* Keeps the list in descending order, with each number once. */
+static void add_operation(json_t *ops, int64_t op_id)
+{
+    size_t at = 0;
+    while (json_integer_value(json_array_get(ops, at)) > op_id) {
+        at++;
+    }
+    if (json_integer_value(json_array_get(ops, at)) != op_id) {
+        (void)json_array_insert_new(ops, at, json_integer(op_id));
+    }
+}
+
 /* Adds one erasure to the person's history. They come newest first, so the newest that is finished
  * stays in `last_op` and `last_id`. */
 static enum dr_code note_earlier(void *arg, size_t person, const struct dr_erasure *e,
@@ -50,6 +62,9 @@ static enum dr_code note_earlier(void *arg, size_t person, const struct dr_erasu
     h->is_undoable |= e->state == DR_ERASURE_DONE;
     h->is_final |= e->state == DR_ERASURE_FINAL || was_final_at_once;
     p->is_on_record[person] = h->is_undoable || h->is_final;
+    if (e->state == DR_ERASURE_DONE && e->op_id != 0) {
+        add_operation(p->earlier_ops, e->op_id);
+    }
     if (e->state == DR_ERASURE_OPEN && !p->request->is_dry_run) {
         return refuse_unfinished(p, person, e->op_id, err);
     }
@@ -171,9 +186,52 @@ static bool mark_partial_sites(struct preparer *p, int64_t op_id, bool is_forgot
     return has_marked;
 }
 
+/* A deletion clears mentions without archiving their rows. If such a link has become an owner,
+ * nothing leads to them any more. `decided` is a row of a certificate's "links". */
+static void doubt_cleared(struct subject_search *s, const json_t *decided, int64_t op_id)
+{
+    for (size_t i = 0; i < s->link_count; i++) {
+        const struct subject_link *l = s->link[i];
+        if (l->child == nullptr || l->child->is_mention ||
+            !dr_json_has_text(decided, "link", l->decision->name) ||
+            !dr_json_has_text(decided, "store", l->decision->store)) {
+            continue;
+        }
+        const bool were_masked = s->table[subject_table_index(s, l->table)].masked.ids.count > 0 &&
+                                 l->parent->action != DR_SUBJECT_DELETE;
+        if (!were_masked) {
+            subject_record_unsearched(
+                s, l->child, l->table->listed_name,
+                dr_arena_printf(s->arena,
+                                "erasure %" PRId64
+                                " has cleared %s as a mention; roll it back, and "
+                                "erase again",
+                                op_id, l->decision->name));
+        }
+        return;
+    }
+}
+
+static void doubt_former_mentions(const struct preparer *p, int64_t op_id)
+{
+    DR_AUTO(json) json_t *certificate = nullptr;
+    struct dr_err ignored = {};
+    if (dr_certificate_read(p->context->queue, op_id, &certificate, &ignored) != DR_OK) {
+        return;
+    }
+    DR_JSON_EACH (decided, json_object_get(certificate, "links")) {
+        if (dr_json_has_text(decided, "meaning", dr_subject_meaning_name(DR_SUBJECT_MENTION))) {
+            doubt_cleared(p->search, decided, op_id);
+        }
+    }
+}
+
 void subject_earlier_doubt(struct preparer *p)
 {
     struct subject_search *s = p->search;
+    DR_JSON_EACH (op_id, p->earlier_ops) {
+        doubt_former_mentions(p, json_integer_value(op_id));
+    }
     /* An id cannot be used while a live row has it, such as the person's own masked one. */
     const bool is_id_taken = p->archives.learned.reused.first != nullptr;
     int64_t checked_op = -1;

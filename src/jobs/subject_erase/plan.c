@@ -159,14 +159,15 @@ static json_t *site_json(struct dr_plan *p, const struct subject_search *s,
     if (database != nullptr && table != nullptr) {
         table = dr_plan_text(p, "%s.%s", database, table);
     }
-    json_t *json = json_pack("{s:s*, s:s, s:s, s:s, s:s?, s:I, s:b, s:I, s:I, s:b}", "table", table,
-                             "place", site->name, "store", site->place->store, "action",
-                             dr_subject_action_name(site->action), "reason", site->reason, "count",
-                             (json_int_t)(site->count - subject_count_repeated(s, site)),
-                             "searched", site->is_searched && !site->is_partial, "root",
-                             (json_int_t)site->root->index, "shared", (json_int_t)site->shared,
-                             "keeps_shared", site->sharing == DR_SUBJECT_SHARED_KEEP);
+    const uint64_t count = site->count - subject_count_repeated(s, site) - site->counted_elsewhere;
+    json_t *json = json_pack(
+        "{s:s*, s:s, s:s, s:s, s:s?, s:I, s:b, s:I, s:I, s:b}", "table", table, "place", site->name,
+        "store", site->place->store, "action", dr_subject_action_name(site->action), "reason",
+        site->reason, "count", (json_int_t)count, "searched",
+        site->is_searched && !site->is_partial, "root", (json_int_t)site->root->index, "shared",
+        (json_int_t)site->shared, "keeps_shared", site->sharing == DR_SUBJECT_SHARED_KEEP);
     dr_json_put(&json, "blocked", json_integer((json_int_t)site->blocked));
+    dr_json_put(&json, "counted_elsewhere", json_integer((json_int_t)site->counted_elsewhere));
     dr_json_put(&json, "is_unreached", json_boolean(site->is_unreached));
     return json;
 }
@@ -224,8 +225,8 @@ static void add_scope(struct dr_plan *p, const struct subject_erasure *e)
     uint64_t held = 0, shared = 0;
     for (size_t i = 0; i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
-        const uint64_t staying = site->held + site->blocked;
-        counts[site->action] += site->count > staying ? site->count - staying : 0;
+        const uint64_t left_out = site->held + site->blocked + site->counted_elsewhere;
+        counts[site->action] += site->count > left_out ? site->count - left_out : 0;
         const uint64_t repeated = subject_count_repeated(s, site);
         held += site->held > repeated ? site->held - repeated : 0;
         shared += site->shared;

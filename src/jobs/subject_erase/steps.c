@@ -385,6 +385,7 @@ static void prepare(struct preparer *p, bool has_holds)
                                  .people = e->people,
                                  .known = e->known,
                                  .is_on_record = p->is_on_record,
+                                 .earlier_ops = p->earlier_ops,
                                  .is_erasing = true,
                                  .has_holds = has_holds,
                                  .keeps_connections = true};
@@ -406,7 +407,8 @@ static void prepare(struct preparer *p, bool has_holds)
         subject_earlier_doubt(p);
         subject_earlier_compare_places(p);
         add_all_steps(p);
-        subtract_overlaps(p->erasure);
+        subtract_overlaps(e);
+        subject_count_once(e);
         subject_review(e);
     }
     if (subject_ok(s)) {
@@ -443,6 +445,7 @@ enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_conte
                          .erasure = e,
                          .search = s,
                          .context = context,
+                         .earlier_ops = json_array(),
                          .is_on_record = dr_calloc(json_array_size(e->people) + 1, sizeof(bool)),
                          .history = dr_calloc(json_array_size(e->people) + 1, sizeof *p.history)};
     dr_sqldb_spare_use(true);
@@ -452,6 +455,8 @@ enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_conte
     dr_sqldb_spare_use(false);
     dr_sqldb_spare_close(true);
     s->is_on_record = nullptr;
+    s->earlier_ops = nullptr;
+    json_decref(p.earlier_ops);
     dr_free(p.is_on_record);
     dr_free(p.history);
     subject_archives_fini(s, &p.archives);

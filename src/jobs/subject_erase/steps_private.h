@@ -22,6 +22,7 @@ struct preparer {
     struct subject_archives archives;
     bool *is_on_record;      /* see subject_search */
     struct history *history; /* of each person */
+    json_t *earlier_ops;     /* see subject_search */
 };
 
 /* ---- order.c ---- */
@@ -35,10 +36,14 @@ struct subject_order {
 struct subject_order subject_order_sites(const struct subject_search *s);
 void subject_order_fini(struct subject_order *order); /* accepts a zeroed one */
 
+/* counts.c: once the steps are known, sets the sites' `counted_elsewhere`, and takes the rows that
+ * several masks reach out of the steps' estimates. */
+void subject_count_once(struct subject_erasure *e);
+
 /* ---- earlier.c, in the order of their calls ---- */
 
-/* Before the search: fills p->history and p->is_on_record from the queue. Except in a dry run,
- * DR_REFUSED while another erasure of one of the people has begun and not ended. */
+/* Before the search: fills p->history, p->is_on_record and p->earlier_ops from the queue. Except in
+ * a dry run, DR_REFUSED while another erasure of one of the people has begun and not ended. */
 void subject_earlier_read(struct preparer *p);
 /* Sets `is_partial` of the sites in which the search may have missed a person who was erased
  * before, and warns. */

@@ -21,7 +21,7 @@ struct check {
     json_t *seen; /* [url, database] of what has been checked */
     json_t *findings, *warnings;
     json_int_t tables, covered, excused;
-    struct dr_str *text, *warning_text;
+    json_t *remarks, *warning_remarks; /* the same for people; see remarks.c */
     json_t *reviewed; /* {"STORE DATABASE TABLE": false} for changed tables, and {STORE: true} */
 };
 
@@ -29,6 +29,7 @@ struct check {
 struct site {
     const char *name, *url, *database;
     json_t *outline, *named;
+    const struct draft_indexes *indexes; /* once the outline is marked */
 };
 
 static bool is_same_store(const char *a, const char *b)
@@ -58,16 +59,23 @@ static bool is_requested(const struct check *c, const char *type)
     return fails;
 }
 
-/* Takes `columns`. Returns the text that the finding's line belongs in. */
-static struct dr_str *add_finding(struct check *c, const char *type, bool fails, const char *store,
-                                  const char *database, const char *table, json_t *columns,
-                                  const char *place)
+/* Takes `columns`. Returns the list that the finding's remark belongs in. */
+static json_t *add_finding(struct check *c, const char *type, bool fails, const char *store,
+                           const char *database, const char *table, json_t *columns,
+                           const char *place)
 {
     dr_json_push(fails ? &c->findings : &c->warnings,
                  json_pack("{s:s, s:s, s:s?, s:s?, s:o, s:s?}", "type", type, "store", store,
                            "database", database, "table", table, "columns", columns, "place",
                            place));
-    return fails ? c->text : c->warning_text;
+    return fails ? c->remarks : c->warning_remarks;
+}
+
+static void add_question(struct check *c, const char *where, const char *question)
+{
+    DR_AUTO(free)
+    char *line = dr_asprintf("%s: decide this, then remove \"review\": %s", where, question);
+    draft_remarks_add_line(c->remarks, line);
 }
 
 /* The table of a place in this store, or NULL. */
@@ -137,9 +145,11 @@ static void mark_place(struct check *c, const struct site *s, const struct dr_su
                (p->traits->is_sql || draft_store(s->outline)->outline == DR_OUTLINE_GROUPS) &&
                is_same_store(p->url, s->url) && (has_all_schemas || strcmp(home, here) == 0)) {
         add_finding(c, "missing", true, s->name, home, p->table, json_array(), p->where);
-        dr_str_addf(c->text, "%s: there is no table ", p->where);
-        draft_add_name(c->text, p->table);
-        dr_str_addf(c->text, " in %s\n", s->name);
+        DR_AUTO(str) struct dr_str line = {};
+        dr_str_addf(&line, "%s: there is no table ", p->where);
+        draft_add_name(&line, p->table);
+        dr_str_addf(&line, " in %s", s->name);
+        draft_remarks_add_line(c->remarks, line.data);
     }
 }
 
@@ -225,12 +235,15 @@ static void report_links(struct check *c, const struct site *s, const json_t *fi
     DR_JSON_EACH (row, findings) {
         const char *where = dr_json_get_text(row, "where"), *type = dr_json_get_text(row, "type");
         const bool fails = dr_json_get_flag(row, "fails") || is_requested(c, type);
-        struct dr_str *text =
+        json_t *remarks =
             add_finding(c, type, fails, s->name, database_of(row), dr_json_get_text(row, "table"),
                         json_incref((json_t *)columns_of(row)), where);
-        dr_str_addf(text, "%s: ", where != nullptr ? where : s->name);
-        draft_add_name(text, dr_json_get_text(row, "link"));
-        dr_str_addf(text, " %s\n", dr_json_get_text(row, "text"));
+        DR_AUTO(str) struct dr_str name = {};
+        draft_add_name(&name, dr_json_get_text(row, "link"));
+        draft_remarks_add(remarks, &(struct draft_remark){.store = s->name,
+                                                          .where = where,
+                                                          .name = name.data,
+                                                          .text = dr_json_get_text(row, "text")});
     }
 }
 
@@ -261,46 +274,61 @@ static void mark_maps(struct check *c, const struct site *s)
     report_links(c, s, findings);
 }
 
+/* `columns` are those that look personal. Without any, it is a warning. */
+static void report_unmapped(struct check *c, const struct site *s, const json_t *table,
+                            json_t *columns)
+{
+    DR_AUTO(str) struct dr_str name = {};
+    draft_add_table(&name, s->outline, table);
+    struct draft_remark remark = {
+        .store = s->name, .name = name.data, .text = "is in no map, so erasures leave it as it is"};
+    bool fails = false;
+    if (columns == nullptr || json_array_size(columns) > 0) {
+        fails = is_plainly_personal(table, columns) || is_requested(c, "unmapped");
+        remark.columns = columns;
+        remark.text = dr_json_get_flag(table, "is_view") ? "is a materialized view, and has"
+                                                         : "is in no map, but has";
+    }
+    draft_remarks_add(add_finding(c, "unmapped", fails, s->name, database_of(table), name_of(table),
+                                  json_incref(columns), nullptr),
+                      &remark);
+}
+
+static void report_doubt(struct check *c, const struct site *s, const json_t *table,
+                         const char *column, const struct draft_doubt *doubt)
+{
+    const bool fails = is_requested(c, doubt->type);
+    DR_AUTO(str) struct dr_str name = {};
+    draft_add_column(&name, s->outline, table, column);
+    const struct draft_remark remark = {.store = s->name,
+                                        .name = name.data,
+                                        .text = doubt->text,
+                                        .may_be_cut = doubt->is_searched && !fails};
+    draft_remarks_add(add_finding(c, doubt->type, fails, s->name, database_of(table),
+                                  name_of(table), json_pack("[s]", column), nullptr),
+                      &remark);
+}
+
 static void judge(struct check *c, const struct site *s, const json_t *table)
 {
     DR_AUTO(json) json_t *columns = draft_personal_columns(table);
     DR_AUTO(free) char *key = dr_asprintf("%s %s %s", s->name, database_of(table), name_of(table));
     const bool is_reviewed =
         dr_json_get_flag(c->reviewed, s->name) && !json_object_get(c->reviewed, key);
+    const bool is_excused = dr_json_get_flag(table, "is_excused");
+    const bool looks_personal = columns == nullptr || json_array_size(columns) > 0;
     c->tables++;
     if (dr_json_get_flag(table, "is_placed")) {
         c->covered++;
-    } else if (dr_json_get_flag(table, "is_excused")) {
+    } else if (is_excused) {
         c->excused++;
-    } else if (columns == nullptr || json_array_size(columns) > 0) {
-        struct dr_str *text = add_finding(
-            c, "unmapped", is_plainly_personal(table, columns) || is_requested(c, "unmapped"),
-            s->name, database_of(table), name_of(table), json_incref(columns), nullptr);
-        dr_str_addf(text, "%s: ", s->name);
-        draft_add_table(text, s->outline, table);
-        draft_add_names(text,
-                        dr_json_get_flag(table, "is_view") ? " is a materialized view, and has "
-                                                           : " is in no map, but has ",
-                        columns);
-        dr_str_addc(text, '\n');
-    } else if (c->query->schemas != nullptr && !is_reviewed) {
-        struct dr_str *text = add_finding(c, "unmapped", false, s->name, database_of(table),
-                                          name_of(table), json_array(), nullptr);
-        dr_str_addf(text, "%s: ", s->name);
-        draft_add_table(text, s->outline, table);
-        dr_str_add(text, " is in no map, so erasures leave it as it is\n");
+    } else if (looks_personal || (c->query->schemas != nullptr && !is_reviewed)) {
+        report_unmapped(c, s, table, columns);
     }
-    for (size_t i = 0;
-         !dr_json_get_flag(table, "is_excused") && i < json_array_size(columns_of(table)); i++) {
-        const json_t *column = json_array_get(columns_of(table), i);
-        const struct draft_doubt *doubt = draft_doubt_about(s->outline, table, column);
+    DR_JSON_EACH (column, is_excused ? nullptr : columns_of(table)) {
+        const struct draft_doubt *doubt = draft_doubt_about(s->indexes, table, column);
         if (doubt != nullptr && (!is_reviewed || is_requested(c, doubt->type))) {
-            struct dr_str *text = add_finding(c, doubt->type, is_requested(c, doubt->type), s->name,
-                                              database_of(table), name_of(table),
-                                              json_pack("[s]", name_of(column)), nullptr);
-            dr_str_addf(text, "%s: ", s->name);
-            draft_add_column(text, s->outline, table, name_of(column));
-            dr_str_addf(text, " %s\n", doubt->text);
+            report_doubt(c, s, table, name_of(column), doubt);
         }
     }
 }
@@ -328,7 +356,7 @@ static enum dr_code check_store(struct check *c, const char *name, const char *u
     }
     DR_AUTO(json) json_t *named = s.named = json_object();
     for_each_place(c, &s, note_name);
-    const struct dr_draft_source source = {url, database, named};
+    const struct dr_draft_source source = {url, database, .named = named};
     const enum dr_code rc = draft_read(&source, false, &s.outline, err);
     if (rc != DR_OK) {
         dr_wrap(err, "%s", name);
@@ -336,6 +364,8 @@ static enum dr_code check_store(struct check *c, const char *name, const char *u
                database_of(s.outline)[0] == '\0') {
         const json_t *tables = json_object_get(s.outline, "tables");
         mark_maps(c, &s);
+        DR_AUTO(draft_indexes) struct draft_indexes indexes = draft_indexes_of(s.outline);
+        s.indexes = &indexes;
         for (size_t i = 0; i < json_array_size(tables); i++) {
             judge(c, &s, json_array_get(tables, i));
         }
@@ -349,7 +379,7 @@ static enum dr_code check_place(struct check *c, const struct dr_subject_place *
 {
     if (p->review != nullptr) {
         add_finding(c, "review", true, p->store, p->database, p->table, json_array(), p->where);
-        dr_str_addf(c->text, "%s: decide this, then remove \"review\": %s\n", p->where, p->review);
+        add_question(c, p->where, p->review);
     }
     if (p->traits->has_outline && !p->traits->is_sql) {
         return check_store(c, p->store, p->url, dr_or_empty(p->database), err);
@@ -381,20 +411,23 @@ static void add_rows(struct check *c, const json_t *rows, const char *type, bool
     DR_JSON_EACH (row, rows) {
         const char *store = dr_json_get_text(row, "store"), *table = dr_json_get_text(row, "table");
         DR_AUTO(free) char *key = dr_asprintf("%s %s %s", store, database_of(row), table);
-        struct dr_str *text = add_finding(c, type, fails, store, database_of(row), table,
-                                          json_incref((json_t *)columns_of(row)), nullptr);
+        json_t *remarks = add_finding(c, type, fails, store, database_of(row), table,
+                                      json_incref((json_t *)columns_of(row)), nullptr);
         set_mark(c->reviewed, key, false);
-        dr_str_addf(text, "%s: %s.", store, database_of(row));
-        draft_add_name(text, table);
-        draft_add_names(text, what, columns_of(row));
-        dr_str_addc(text, '\n');
+        DR_AUTO(str) struct dr_str name = {};
+        dr_str_addf(&name, "%s.", database_of(row));
+        draft_add_name(&name, table);
+        draft_remarks_add(remarks, &(struct draft_remark){.store = store,
+                                                          .name = name.data,
+                                                          .text = what,
+                                                          .columns = columns_of(row)});
     }
 }
 
 static enum dr_code check_review(struct check *c, const struct dr_subject_map *m,
                                  const struct dr_subject_place *p, struct dr_err *err)
 {
-    static const char changed[] = " has columns that are new or changed since the review: ";
+    static const char changed[] = "has columns that are new or changed since the review:";
     DR_AUTO(review) struct dr_review found = {};
     DR_AUTO(json) json_t *scope = dr_review_scope(m, p);
     if (scope == nullptr) {
@@ -412,7 +445,7 @@ static enum dr_code check_review(struct check *c, const struct dr_subject_map *m
                  c->query->schemas == nullptr && is_requested(c, "changed"), changed);
     }
     if (m->reviewed == nullptr || c->query->schemas != nullptr) {
-        add_rows(c, found.unmasked, "unmasked", false, " keeps these columns in masked rows: ");
+        add_rows(c, found.unmasked, "unmasked", false, "keeps these columns in masked rows:");
     }
     (void)json_object_set(c->query->schemas, p->store, found.schema);
     return DR_OK;
@@ -426,8 +459,7 @@ static void report_reviews(struct check *c, const struct dr_subject_map *m)
         if (link->review != nullptr && (i == 0 || link[-1].review != link->review)) {
             add_finding(c, "review", true, link->store, nullptr, link->table,
                         json_pack("[s]", link->column), link->where);
-            dr_str_addf(c->text, "%s: decide this, then remove \"review\": %s\n", link->where,
-                        link->review);
+            add_question(c, link->where, link->review);
         }
     }
 }
@@ -443,11 +475,12 @@ static enum dr_code check_all(struct check *c, struct dr_err *err)
         report_reviews(c, q->map[i]);
         DR_AUTO(json) json_t *changed = dr_review_compare_places(q->map[i]);
         add_rows(c, changed, "unreviewed", q->schemas == nullptr,
-                 " was added, removed or changed since the review: ");
+                 "was added, removed or changed since the review:");
         if (q->schemas != nullptr) {
             DR_TRY(dr_json_set(q->schemas, DR_REVIEW_PLACES, dr_review_places(q->map[i]), err));
         } else if (q->map[i]->reviewed == nullptr) {
-            dr_str_addf(c->warning_text, DR_REVIEW_IS_MISSING "\n", q->map[i]->name);
+            DR_AUTO(free) char *line = dr_asprintf(DR_REVIEW_IS_MISSING, q->map[i]->name);
+            draft_remarks_add_line(c->warning_remarks, line);
         }
     }
     for (size_t i = 0; i < q->source_count; i++) {
@@ -469,11 +502,13 @@ enum dr_code dr_draft_check_maps(const struct dr_coverage_query *query, json_t *
                       .reviewed = json_object(),
                       .findings = json_array(),
                       .warnings = json_array(),
-                      .text = text_out,
-                      .warning_text = warnings_out};
+                      .remarks = json_array(),
+                      .warning_remarks = json_array()};
     enum dr_code rc = check_all(&c, err);
     *out = nullptr;
     if (rc == DR_OK) {
+        draft_remarks_print(c.warning_remarks, query->is_verbose, warnings_out);
+        draft_remarks_print(c.remarks, query->is_verbose, text_out);
         dr_str_addf(text_out,
                     "tables: %lld, in a map: %lld, marked as not personal: %lld, findings: %zu\n",
                     (long long)c.tables, (long long)c.covered, (long long)c.excused,
@@ -484,6 +519,8 @@ enum dr_code dr_draft_check_maps(const struct dr_coverage_query *query, json_t *
     }
     json_decref(c.findings);
     json_decref(c.warnings);
+    json_decref(c.remarks);
+    json_decref(c.warning_remarks);
     json_decref(c.seen);
     json_decref(c.reviewed);
     return rc;

@@ -18,22 +18,52 @@ bool draft_is_polymorphic(const json_t *table, const json_t *column)
            dr_guess_content_type_column(table, column) != nullptr;
 }
 
+struct draft_indexes draft_indexes_of(const json_t *outline)
+{
+    struct draft_indexes x = {};
+    DR_JSON_EACH (table, json_object_get(outline, "tables")) {
+        const bool is_placed = dr_json_get_flag(table, "is_placed");
+        dr_guess_index_add(&x.all, table);
+        if (is_placed) {
+            dr_guess_index_add(&x.placed, table);
+        }
+        if (is_placed && draft_contains_users(table)) {
+            dr_guess_index_add(&x.people, table);
+        }
+    }
+    return x;
+}
+
+void draft_indexes_fini(struct draft_indexes *x)
+{
+    dr_guess_index_fini(&x->all);
+    dr_guess_index_fini(&x->placed);
+    dr_guess_index_fini(&x->people);
+}
+
+static bool has_key_name_of_people(const struct draft_indexes *x, const json_t *table,
+                                   const json_t *column)
+{
+    const bool is_own_key = dr_guess_is_key(table, name_of(column));
+    DR_JSON_EACH (people,
+                  is_own_key ? nullptr : dr_guess_tables_with_key(&x->people, name_of(column))) {
+        if (dr_guess_has_key_name(&x->all, table, column, people)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Such as "order_id" without a foreign key, where the map has orders. A table that looks personal
  * and is in no map is reported as a whole. */
-static bool is_loose_link(const json_t *tables, const json_t *table, const json_t *column)
+static bool is_loose_link(const struct draft_indexes *x, const json_t *table, const json_t *column)
 {
-    const bool is_id = strcasestr(name_of(column), "id") != nullptr;
-    bool is_link = false;
     if (dr_guess_link(table, column) != nullptr) {
         return false;
     }
-    for (size_t i = 0; !is_link && i < json_array_size(tables); i++) {
-        const json_t *other = json_array_get(tables, i);
-        is_link =
-            dr_json_get_flag(other, "is_placed") &&
-            ((is_id && dr_guess_refers_to(column, name_of(other))) ||
-             (dr_guess_has_key_name(tables, table, column, other) && draft_contains_users(other)));
-    }
+    const bool is_id = strcasestr(name_of(column), "id") != nullptr;
+    bool is_link = (is_id && dr_guess_refers_to_any(&x->placed, column)) ||
+                   has_key_name_of_people(x, table, column);
     json_t *personal =
         is_link && !dr_json_get_flag(table, "is_placed") ? draft_personal_columns(table) : nullptr;
     is_link =
@@ -42,17 +72,17 @@ static bool is_loose_link(const json_t *tables, const json_t *table, const json_
     return is_link;
 }
 
-const struct draft_doubt *draft_doubt_about(const json_t *outline, const json_t *table,
+const struct draft_doubt *draft_doubt_about(const struct draft_indexes *x, const json_t *table,
                                             const json_t *column)
 {
     static const struct draft_doubt
-        polymorphic = {"polymorphic", "may refer to a person (polymorphic reference)"},
-        address = {"unsearched", "holds addresses, but no lookup searches it"},
-        role = {"unsearched", "may refer to a person, but has no foreign key"},
-        link = {"unsearched", "may refer to a person's row, but has no foreign key"},
-        list = {"unsearched", "is a list that may name a person among others"},
-        key_value = {"key_value", "may hold addresses (key-value rows)"},
-        json = {"json", "may hold addresses (JSON)"};
+        polymorphic = {"polymorphic", .text = "may refer to a person (polymorphic reference)"},
+        address = {"unsearched", .text = "holds addresses, but no lookup searches it"},
+        role = {"unsearched", .text = "may refer to a person, but has no foreign key"},
+        link = {"unsearched", .text = "may refer to a person's row, but has no foreign key"},
+        list = {"unsearched", .text = "is a list that may name a person among others"},
+        key_value = {"key_value", "may hold addresses (key-value rows)", .is_searched = true},
+        json = {"json", "may hold addresses (JSON)", .is_searched = true};
     const bool is_owned = dr_json_get_flag(table, "is_owned");
     if (dr_json_get_flag(column, "is_searched") || dr_json_get_flag(column, "is_excused") ||
         dr_json_get_flag(column, "is_decided") || draft_is_ours(table) ||
@@ -65,11 +95,10 @@ const struct draft_doubt *draft_doubt_about(const json_t *outline, const json_t 
     if (dr_guess_is_list(column) && dr_guess_names_a_person(column)) {
         return &list;
     }
-    if (dr_guess_is_loose_role(json_object_get(outline, "tables"), table, column)) {
+    if (dr_guess_is_loose_role(&x->all, table, column)) {
         return &role;
     }
-    if (!is_owned && !dr_json_get_flag(column, "is_source") &&
-        is_loose_link(json_object_get(outline, "tables"), table, column)) {
+    if (!is_owned && !dr_json_get_flag(column, "is_source") && is_loose_link(x, table, column)) {
         return &link;
     }
     if (dr_guess_is_email(table, column)) { /* any other table is reported as a whole */

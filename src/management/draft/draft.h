@@ -11,6 +11,7 @@ struct dr_draft_source {
     const char *url;      /* or a store's name */
     const char *database; /* may be NULL */
     const json_t *named;  /* see dr_outline_read */
+    const char *people;   /* for a map: the table of people; NULL: the draft chooses */
 };
 
 struct dr_draft_judge {
@@ -47,7 +48,7 @@ struct dr_draft_asker {
 };
 
 /* Without an `asker`, each question is a "review" in the map. DR_NOT_FOUND if no table names a
- * person. */
+ * person, and DR_INPUT if source->people cannot be the table of people. */
 DR_MUST enum dr_code dr_draft_map(const struct dr_draft_source *source,
                                   const struct dr_draft_asker *asker, struct dr_str *out,
                                   struct dr_err *err);
@@ -64,12 +65,13 @@ struct dr_coverage_query {
     /* NULL, or an object that gets today's schemas of the one map. Changes are then not findings.
      */
     json_t *schemas;
+    bool is_verbose; /* each finding gets a line of its own */
 };
 /* Writes those schemas beside the map at `path`. */
 DR_MUST enum dr_code dr_draft_save_review(const char *path, json_t *schemas, struct dr_err *err);
 /* {"tables", "covered", "not_personal": counts, "findings" and "warnings": [{"type", "store",
  * "database", "table", "columns", "place"}]}; docs/guides/erasure.md has the types. `text_out` and
- * `warnings_out` get the same for people, one a line. */
+ * `warnings_out` get the same for people. An indented line continues the one before it. */
 DR_MUST enum dr_code dr_draft_check_maps(const struct dr_coverage_query *query, json_t **out,
                                          struct dr_str *text_out, struct dr_str *warnings_out,
                                          struct dr_err *err);

@@ -56,8 +56,8 @@ void draft_add_address(struct dr_str *out, const char *indent, const json_t *out
 void draft_add_store(struct dr_str *out, const char *indent, const char *key, const char *url);
 
 /* ---- tables.c ---- */
-/* dr_outline_read, and gives each table "children": [{"child": its index, "link"}]. Drafts and
- * checks then mark what a map does:
+/* dr_outline_read, and gives each table its "index", and "children": [{"child": its index,
+ * "link"}]. Drafts and checks then mark what a map does:
  *
  *     table   is_placed    the map finds rows in it
  *             is_owned     each of its rows belongs to a person, and is found with that person
@@ -104,8 +104,33 @@ void draft_find_undecided(const json_t *outline, json_t *findings);
 struct draft_doubt {
     const char *type; /* of the finding */
     const char *text; /* follows the column's name */
+    bool is_searched; /* by the second search of each erasure */
 };
 bool draft_is_polymorphic(const json_t *table, const json_t *column);
+/* The tables of a marked outline: all, those that are placed, and those of them that hold people.
+ */
+struct draft_indexes {
+    struct dr_guess_index all, placed, people;
+};
+struct draft_indexes draft_indexes_of(const json_t *outline);
+void draft_indexes_fini(struct draft_indexes *x);
+#define dr_auto_draft_indexes draft_indexes_fini
 /* Why the column may name a person whom the marked map does not find; or NULL. */
-const struct draft_doubt *draft_doubt_about(const json_t *outline, const json_t *table,
+const struct draft_doubt *draft_doubt_about(const struct draft_indexes *x, const json_t *table,
                                             const json_t *column);
+
+/* ---- remarks.c ---- */
+/* One line of a check: "WHERE: NAME TEXT", and then the columns. */
+struct draft_remark {
+    const char *store;
+    const char *where; /* in a map; NULL: the line begins with the store */
+    const char *name;  /* as it is printed */
+    const char *text;
+    const json_t *columns; /* or NULL */
+    bool may_be_cut;       /* it needs no decision, so a long list of them may be shortened */
+};
+/* Both append to a list for draft_remarks_print. A line is never summed up. */
+void draft_remarks_add(json_t *remarks, const struct draft_remark *r);
+void draft_remarks_add_line(json_t *remarks, const char *line);
+/* Unless `is_verbose`, many remarks with one text become a heading and indented lines of names. */
+void draft_remarks_print(const json_t *remarks, bool is_verbose, struct dr_str *out);

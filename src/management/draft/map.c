@@ -3,6 +3,7 @@
  *
  * A schema does not say what a link means, so the draft only proposes, and asks:
  *
+ *     map_people.c      chooses the table of people
  *     map_candidates.c  lists the foreign keys, and the columns whose names suggest a link
  *     map_proposals.c   grows the map from the table of people, with a meaning for each link
  *     map_questions.c   puts the doubtful links that are alike into one question
@@ -39,12 +40,14 @@ static bool has_people(const struct drafter *d)
 static enum dr_code draft(struct drafter *d, const struct dr_draft_asker *asker, struct dr_str *out,
                           struct dr_err *err)
 {
-    DR_TRY(draft_find_candidates(d, err));
+    DR_TRY(draft_find_people(d, err));
+    draft_find_candidates(d);
     DR_TRY(propose_with_evidence(d, err));
     if (!has_people(d)) {
-        return dr_fail(err, DR_NOT_FOUND,
-                       "no table is called like users or customers, and none has an email or a "
-                       "user_id; write the map by hand (docs/guides/erasure.md)");
+        return dr_fail(
+            err, DR_NOT_FOUND,
+            "no table is called like users or customers, and none has an email or a "
+            "user_id; name the table of people with --people TABLE (docs/guides/erasure.md)");
     }
     for (bool has_asked = asker != nullptr; has_asked;) {
         DR_TRY(draft_ask_next(d, asker, &has_asked, err));
@@ -69,5 +72,7 @@ enum dr_code dr_draft_map(const struct dr_draft_source *source, const struct dr_
                         .people_roots = roots,
                         .owned = owned,
                         .misfits = misfits};
-    return draft(&d, asker, out, err);
+    const enum dr_code rc = draft(&d, asker, out, err);
+    dr_guess_index_fini(&d.index);
+    return rc;
 }

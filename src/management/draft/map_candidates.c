@@ -7,7 +7,6 @@
 #include "management/draft/map_private.h"
 #include "sql/table/evidence.h"
 
-constexpr size_t NAME_BYTES = 200;
 constexpr int TEXT_COLUMNS_MAX = 8;
 constexpr int ABBREVIATION_MIN = 3;
 constexpr int TYPES_MAX = 100;
@@ -26,7 +25,7 @@ bool draft_is_called(const json_t *table, const char *words)
     return dr_outline_has_word(dr_guess_singular(name_of(table), word), words);
 }
 
-static bool is_usable(const json_t *table)
+bool draft_is_usable(const json_t *table)
 {
     return table != nullptr && !draft_is_ours(table) && !dr_json_get_flag(table, "is_view");
 }
@@ -47,37 +46,6 @@ const char *draft_own_address(const json_t *table)
         if (holds_addresses(table, column) && !dr_guess_is_mention(name_of(column)) &&
             (best == nullptr || strlen(name_of(column)) < strlen(best))) {
             best = name_of(column);
-        }
-    }
-    return best;
-}
-
-/* How much the table looks like that of the application's people; 0: not at all. */
-static size_t rank_as_people(const json_t *outline, const json_t *t)
-{
-    const bool has_address = draft_own_address(t) != nullptr,
-               is_staff = dr_guess_contains_staff(name_of(t));
-    if (!is_usable(t) || dr_guess_is_membership(t) ||
-        !(dr_guess_contains_people(name_of(t)) ||
-          (has_address && (is_staff || draft_is_called(t, "account"))))) {
-        return 0;
-    }
-    const bool is_free = draft_column(t, "user_id") == nullptr || dr_guess_is_key(t, "user_id");
-    const size_t signs =
-        1U + 8U * is_free + 4U * has_address + 2U * !is_staff + draft_is_in_default(outline, t);
-    return (signs * DR_OUTLINE_TABLES_MAX + dr_json_get_length(t, "children")) * NAME_BYTES -
-           strlen(name_of(t));
-}
-
-json_t *draft_choose_people(const struct drafter *d)
-{
-    json_t *best = nullptr;
-    DR_JSON_EACH (table, d->tables) {
-        if (!is_placed(table) &&
-            (draft_own_address(table) != nullptr ||
-             (d->people == nullptr && draft_key_of(table) != nullptr)) &&
-            rank_of(table) > rank_of(best)) {
-            best = table;
         }
     }
     return best;
@@ -191,10 +159,10 @@ static enum fit fit_to_people(const struct drafter *d, const json_t *table, cons
     if (dr_guess_is_key(table, name)) {
         return NO_FIT;
     }
-    if (dr_guess_has_key_name(d->tables, table, column, people)) {
+    if (dr_guess_has_key_name(&d->index, table, column, people)) {
         return FITS_NAME;
     }
-    if (dr_guess_is_loose_role(d->tables, table, column) || dr_guess_is_agent(name)) {
+    if (dr_guess_is_loose_role(&d->index, table, column) || dr_guess_is_agent(name)) {
         return FITS_ROLE;
     }
     const bool is_id = dr_guess_has_class(column, "id") ||
@@ -261,7 +229,7 @@ static void list_targets(struct drafter *d)
     size_t room = 0;
     DR_JSON_EACH (table, d->tables) {
         char word[DR_GUESS_WORD_BYTES];
-        if (draft_key_of(table) == nullptr || !is_usable(table)) {
+        if (draft_key_of(table) == nullptr || !draft_is_usable(table)) {
             continue;
         }
         const char *stem = dr_guess_singular(name_of(table), word);
@@ -274,6 +242,36 @@ static void list_targets(struct drafter *d)
         d->target[d->target_count++] =
             (struct target){table, database_of(table), dr_arena_strdup(d->arena, stem)};
     }
+}
+
+/* Any table may have "user_id" as its key, whatever the table of people is called. */
+static bool is_called_like_people(const struct drafter *d, const char *name)
+{
+    return strcasecmp(name, "user_id") == 0 || dr_guess_is_key(d->people, name);
+}
+
+/* Another table of the same schema whose own key has the column's name, or NULL. "customer_id"
+ * leads to "customer_lookup" rather than to "newsletter_settings". A key that refers to the people
+ * is not a table's own. */
+static json_t *find_key_owner(const struct drafter *d, const json_t *table, const json_t *column)
+{
+    const char *name = name_of(column);
+    const char *stem = dr_arena_printf(d->arena, "%.*s", (int)strcspn(name, "_"), name);
+    json_t *owner = nullptr;
+    if (strcasecmp(name + (name[0] == '_'), "id") == 0 || dr_guess_is_key(table, name)) {
+        return nullptr;
+    }
+    DR_JSON_EACH (other, dr_guess_tables_with_key(&d->index, name)) {
+        if (!draft_is_usable(other) || strcmp(database_of(other), database_of(table)) != 0 ||
+            dr_guess_link(other, column) != nullptr) {
+            continue;
+        }
+        if (owner == nullptr || (strcasestr(name_of(owner), stem) == nullptr &&
+                                 strcasestr(name_of(other), stem) != nullptr)) {
+            owner = other;
+        }
+    }
+    return owner;
 }
 
 /* The table of the same schema that the column's name fits best, or NULL. */
@@ -300,6 +298,12 @@ static json_t *guess_parent(const struct drafter *d, const json_t *table, const 
     }
     if (best == table && dr_guess_is_key(table, name)) {
         return nullptr;
+    }
+    const bool is_weak_guess_of_people = rank_of(best) > 0 && best_fit < FITS_NAME;
+    json_t *owner = is_weak_guess_of_people ? find_key_owner(d, table, column) : nullptr;
+    if (owner != nullptr && rank_of(owner) == 0 && !is_called_like_people(d, name)) {
+        *fit_out = FITS_WORD;
+        return owner;
     }
     *fit_out = best_fit;
     return best;
@@ -510,17 +514,15 @@ static void add_column(struct drafter *d, json_t *table, const json_t *column)
     }
 }
 
-enum dr_code draft_find_candidates(struct drafter *d, struct dr_err *err)
+void draft_find_candidates(struct drafter *d)
 {
     DR_JSON_EACH (table, d->tables) {
-        const json_int_t rank = (json_int_t)rank_as_people(d->outline, table);
-        DR_TRY(dr_json_set(table, "rank", json_integer(rank), err));
         (void)json_object_set_new(table, "model", json_string(reduce_name(d, name_of(table))));
     }
-    d->people = draft_choose_people(d);
+    d->index = dr_guess_index_of(d->tables);
     list_targets(d);
     DR_JSON_EACH (table, d->tables) {
-        if (!is_usable(table)) {
+        if (!draft_is_usable(table)) {
             continue;
         }
         add_foreign_keys(d, table);
@@ -528,7 +530,6 @@ enum dr_code draft_find_candidates(struct drafter *d, struct dr_err *err)
             add_column(d, table, column);
         }
     }
-    return DR_OK;
 }
 
 /* ---- evidence ---- */
@@ -563,4 +564,10 @@ bool draft_is_likely(const struct candidate *c)
         return 2 * dr_json_get_integer(c->evidence, "found") >= sampled;
     }
     return c->foreign_key != nullptr || c->fit > FITS_TYPE;
+}
+
+bool draft_has_telling_values(const json_t *evidence)
+{
+    const json_int_t found = dr_json_get_integer(evidence, "found");
+    return found > 0 && 2 * dr_json_get_integer(evidence, "neighbours") < found;
 }

@@ -76,6 +76,7 @@ struct drafter {
     const struct dr_draft_source *source;
     struct dr_arena *arena;
     const json_t *outline, *tables;
+    struct dr_guess_index index; /* of all tables */
     const char *store;
     json_t *people;       /* the main table, or NULL */
     json_t *people_roots; /* each table whose people are found by an identity */
@@ -116,14 +117,23 @@ const char *
 draft_own_address(const json_t *table); /* "email" rather than "parent_email"; or NULL */
 /* As the map names the table. In the arena. */
 const char *draft_table_name(const struct drafter *d, const json_t *table);
-/* The best table of people that is not placed yet, or NULL. */
-json_t *draft_choose_people(const struct drafter *d);
-/* Ranks the tables, sets d->people and lists the candidates. Blocks. */
-DR_MUST enum dr_code draft_find_candidates(struct drafter *d, struct dr_err *err);
+bool draft_is_usable(const json_t *table); /* neither a view nor drover's own; accepts NULL */
+/* After draft_find_people: lists the candidates, and fills d->index. Blocks. */
+void draft_find_candidates(struct drafter *d);
 /* Measures the candidates that have a proposal but no evidence yet. Blocks. */
 DR_MUST enum dr_code draft_measure_touched(struct drafter *d, bool *is_any_out, struct dr_err *err);
 /* Whether the data speaks for a guess: half of its values exist, or there are none. */
 bool draft_is_likely(const struct candidate *c);
+
+/* Whether values exist in the parent, and that says more than that both have small numbers. */
+bool draft_has_telling_values(const json_t *evidence);
+
+/* ---- map_people.c ---- */
+/* Ranks the tables, gives those without a key a unique column as one, and sets d->people. Blocks.
+ */
+DR_MUST enum dr_code draft_find_people(struct drafter *d, struct dr_err *err);
+/* The best table of people that is not placed yet, or NULL. */
+json_t *draft_choose_people(const struct drafter *d);
 
 /* ---- map_proposals.c ---- */
 /* Marks the tables anew, and gives each link that touches them its answer or a proposal. Pure. */

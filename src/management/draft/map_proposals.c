@@ -51,11 +51,6 @@ static bool is_firm(const struct candidate *c)
     return dr_json_get_integer(c->evidence, "filled") == dr_json_get_integer(c->evidence, "rows");
 }
 
-static bool has_found_values(const struct candidate *c)
-{
-    return dr_json_get_integer(c->evidence, "found") > 0;
-}
-
 static bool is_one_to_one(const struct candidate *c)
 {
     return dr_json_get_flag(draft_column(c->table, c->column), "is_unique") ||
@@ -189,7 +184,7 @@ static bool is_safely_owned(const struct drafter *d, const struct candidate *c)
     if (c->foreign_key != nullptr && is_firm(c)) {
         return cascades(c) || is_named_owner(c);
     }
-    if (c->foreign_key == nullptr && c->fit < FITS_NAME && !has_found_values(c)) {
+    if (c->foreign_key == nullptr && c->fit < FITS_NAME && !draft_has_telling_values(c->evidence)) {
         return false;
     }
     if (is_firm(c) && is_plain && !dr_guess_is_maker(c->column)) {
@@ -306,7 +301,7 @@ static struct proposal propose_down(const struct drafter *d, const struct candid
         return proposal;
     }
     /* A place of documents cannot be undecided. It has a lookup, or it is left out. */
-    if (has_found_values(c)) {
+    if (draft_has_telling_values(c->evidence)) {
         return propose(DR_SUBJECT_OWNER, ASK_OWNER);
     }
     return propose(DR_SUBJECT_NO_MEANING, ASK_UNSURE_TARGET);

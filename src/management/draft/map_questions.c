@@ -82,6 +82,10 @@ void draft_add_evidence(const struct candidate *c, struct dr_str *out)
     } else if (sampled > 0) {
         dr_str_addf(out, "%lld of %lld values exist", dr_json_get_integer(c->evidence, "found"),
                     sampled);
+        if (dr_json_get_integer(c->evidence, "found") > 0 &&
+            !draft_has_telling_values(c->evidence)) {
+            dr_str_add(out, ", as any small numbers would");
+        }
     }
     const bool is_counted = json_object_get(c->evidence, "rows") != nullptr;
     if (filled == 0 && !is_counted) {

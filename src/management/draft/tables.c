@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds tables and their children in an outline, and judges by names what looks personal. Any
  * thread. */
+#include <ctype.h>
+
 #include "management/draft/draft_private.h"
 
 /* These say who a row is. */
@@ -14,20 +16,25 @@ const struct dr_store_description *draft_store(const json_t *outline)
     return dr_store_describe_name(dr_json_get_text(outline, "engine"));
 }
 
+/* Replaces `out` by a table's key in the outline's "by_name". */
+static void make_key(const json_t *outline, const char *database, size_t database_bytes,
+                     const char *name, struct dr_str *out)
+{
+    const struct dr_sql_traits *sql = draft_store(outline)->sql;
+    const bool ignores_case = sql != nullptr && sql->ignores_case;
+    dr_str_clear(out);
+    dr_str_addf(out, "%zu %.*s", database_bytes, (int)database_bytes, database);
+    for (const char *at = name; *at != '\0'; at++) {
+        dr_str_addc(out, ignores_case ? (char)tolower((unsigned char)*at) : *at);
+    }
+}
+
 static json_t *find_exactly(const json_t *outline, const char *database, size_t database_bytes,
                             const char *name)
 {
-    const json_t *tables = json_object_get(outline, "tables");
-    const struct dr_sql_traits *sql = draft_store(outline)->sql;
-    const bool ignores_case = sql != nullptr && sql->ignores_case;
-    DR_JSON_EACH (t, tables) {
-        if ((ignores_case ? strcasecmp(name_of(t), name) : strcmp(name_of(t), name)) == 0 &&
-            strlen(database_of(t)) == database_bytes &&
-            memcmp(database_of(t), database, database_bytes) == 0) {
-            return t;
-        }
-    }
-    return nullptr;
+    DR_AUTO(str) struct dr_str key = {};
+    make_key(outline, database, database_bytes, name, &key);
+    return json_object_get(json_object_get(outline, "by_name"), key.data);
 }
 
 json_t *draft_find_table(const json_t *outline, const char *database, const char *name)
@@ -54,10 +61,7 @@ json_t *draft_parent(const json_t *outline, const json_t *link)
 bool draft_add_child(const json_t *outline, const json_t *table, json_t *link)
 {
     json_t *parent = draft_parent(outline, link);
-    json_int_t index = 0;
-    while (json_array_get(json_object_get(outline, "tables"), (size_t)index) != table) {
-        index++;
-    }
+    const json_int_t index = dr_json_get_integer(table, "index");
     if (json_object_set_new(link, "is_mention", json_boolean(dr_json_get_flag(link, "is_reset"))) !=
             0 ||
         (parent != nullptr && json_object_get(parent, "children") == nullptr &&
@@ -69,11 +73,26 @@ bool draft_add_child(const json_t *outline, const json_t *table, json_t *link)
                                  json_pack("{s:I, s:O}", "child", index, "link", link)) == 0;
 }
 
+static enum dr_code index_tables(json_t *outline, struct dr_err *err)
+{
+    DR_AUTO(str) struct dr_str key = {};
+    DR_AUTO(json) json_t *by_name = json_object();
+    const json_t *tables = json_object_get(outline, "tables");
+    for (size_t i = 0; i < json_array_size(tables); i++) {
+        json_t *table = json_array_get(tables, i);
+        make_key(outline, database_of(table), strlen(database_of(table)), name_of(table), &key);
+        DR_TRY(dr_json_set(table, "index", json_integer((json_int_t)i), err));
+        DR_TRY(dr_json_set(by_name, key.data, json_incref(table), err));
+    }
+    return dr_json_set(outline, "by_name", json_incref(by_name), err);
+}
+
 enum dr_code draft_read(const struct dr_draft_source *source, bool is_measured,
                         json_t **outline_out, struct dr_err *err)
 {
     DR_TRY(dr_outline_read(source->url, source->database, source->named, is_measured, outline_out,
                            err));
+    DR_TRY(index_tables(*outline_out, err));
     const json_t *tables = json_object_get(*outline_out, "tables");
     for (size_t i = 0; i < json_array_size(tables); i++) {
         const json_t *table = json_array_get(tables, i), *links = links_of(table);
@@ -136,17 +155,26 @@ bool draft_is_required(const json_t *table, const char *column)
             draft_is_among(json_object_get(table, "key"), json_object_get(c, "name")));
 }
 
+static bool add_once(struct dr_set *tables, const json_t *table)
+{
+    const json_int_t index = dr_json_get_integer(table, "index");
+    return dr_set_add(tables, &index, sizeof index);
+}
+
 static json_t *mark_reached(const json_t *outline, json_t *root, bool is_owned)
 {
     json_t *queue = json_pack("[O]", root);
+    DR_AUTO(set) struct dr_set queued = {};
+    (void)add_once(&queued, root);
     for (size_t i = 0; i < json_array_size(queue); i++) {
         const json_t *children = json_object_get(json_array_get(queue, i), "children");
         set_mark(json_array_get(queue, i), is_owned ? "is_owned" : "is_placed", true);
         for (size_t k = 0; k < json_array_size(children); k++) {
             const json_t *link = json_object_get(json_array_get(children, k), "link");
             json_t *child = draft_child(outline, json_array_get(children, k));
-            if (!dr_json_get_flag(link, "is_mention") && !draft_is_among(queue, child) &&
-                (!is_owned || draft_is_required(child, draft_link_column(link)))) {
+            if (!dr_json_get_flag(link, "is_mention") &&
+                (!is_owned || draft_is_required(child, draft_link_column(link))) &&
+                add_once(&queued, child)) {
                 (void)json_array_append(queue, child);
             }
         }

@@ -59,17 +59,28 @@ static enum dr_code count_rows(struct dr_sqldb *db, json_t *link, struct dr_err 
                           err);
 }
 
-static enum dr_code look_up_values(struct dr_sqldb *db, json_t *link, struct dr_err *err)
+/* Appends a count of the sampled rows for which the link's table has `value`. */
+static void add_count_of(const json_t *link, const char *value, struct dr_str *sql)
 {
-    static const char *const names[] = {"sampled", "found"};
     const char *database =
         dr_json_get_text_or(link, "parent_database", dr_json_get_text(link, "database"));
+    dr_str_add(sql, ", count((SELECT 1 FROM ");
+    dr_sql_quote_table(sql, database, dr_json_get_text(link, "table"));
+    dr_str_addf(sql, " p WHERE %s = p.", value);
+    dr_sql_quote_name(sql, dr_json_get_text(link, "references"));
+    dr_str_add(sql, " LIMIT 1))");
+}
+
+static enum dr_code look_up_values(struct dr_sqldb *db, json_t *link, struct dr_err *err)
+{
+    static const char *const names[] = {"sampled", "found", "neighbours"};
     DR_AUTO(str) struct dr_str sql = {};
-    dr_str_add(&sql, "SELECT count(*), count((SELECT 1 FROM ");
-    dr_sql_quote_table(&sql, database, dr_json_get_text(link, "table"));
-    dr_str_add(&sql, " p WHERE s.v = p.");
-    dr_sql_quote_name(&sql, dr_json_get_text(link, "references"));
-    dr_str_add(&sql, " LIMIT 1)) FROM (SELECT DISTINCT v FROM ");
+    dr_str_add(&sql, "SELECT count(*)");
+    add_count_of(link, "s.v", &sql);
+    if (dr_json_get_flag(link, "is_number")) {
+        add_count_of(link, "CASE WHEN s.v > 1 THEN s.v - 1 ELSE s.v + 1 END", &sql);
+    }
+    dr_str_add(&sql, " FROM (SELECT DISTINCT v FROM ");
     add_first_rows(link, &sql);
     dr_str_addf(&sql, " WHERE v IS NOT NULL LIMIT %d) s", DR_OUTLINE_SAMPLE_ROWS);
     return dr_sqldb_query(db, sql.data, nullptr, 0, take_counts, &(struct counts){link, names},

@@ -11,7 +11,8 @@
  *
  * In SQL a link may lack "references", and may have "parent_database", "is_number" (values below 1
  * stand for nobody) and "texts": [COLUMN]. It also gains the number of "rows", and how many of them
- * are "filled", have "different" values, and are filled "with_text". */
+ * are "filled", have "different" values, and are filled "with_text". For numbers, "neighbours" says
+ * for how many the table has the next smaller one, or 2 for 1. Where it has those, it has any. */
 DR_MUST enum dr_code dr_evidence_measure(const char *url, json_t *links, struct dr_err *err);
 
 struct dr_evidence_query {

@@ -37,6 +37,8 @@ const struct dr_option dr_cli_policy_suggest_options[] = {
 
 const struct dr_option dr_cli_subject_map_options[] = {
     OPT_SOURCE,
+    {"people", "TABLE", "the table with one row for each person (default: a guess)",
+     .type = DR_OPT_TEXT},
     {"ask", nullptr, "ask the questions in turn, with samples of rows", .type = DR_OPT_FLAG},
     OPT_OUTPUT,
     {},
@@ -48,6 +50,8 @@ const struct dr_option dr_cli_subject_convert_options[] = {
     {},
 };
 
+#define OPT_VERBOSE {"verbose", nullptr, "give each finding a line of its own", .type = DR_OPT_FLAG}
+
 const struct dr_option dr_cli_subject_check_options[] = {
     {"map", "FILE", "a map (default: the data folder's); may be repeated", DR_OPT_TEXT,
      .is_many = true},
@@ -57,11 +61,13 @@ const struct dr_option dr_cli_subject_check_options[] = {
      .type = DR_OPT_TEXT},
     {"fail-on", "TYPE", "fail for warnings of this type, or for all; may be repeated", DR_OPT_TEXT,
      .is_many = true},
+    OPT_VERBOSE,
     {},
 };
 
 const struct dr_option dr_cli_subject_review_options[] = {
     {"map", "FILE", "the map (default: the data folder's)", .type = DR_OPT_TEXT},
+    OPT_VERBOSE,
     {},
 };
 
@@ -169,8 +175,9 @@ static enum dr_code draft(struct dr_cli *c, bool is_map, struct dr_err *err)
         return dr_fail(err, DR_USAGE, "--limit must be 1 to %d", DR_POLICIES_MAX);
     }
     DR_AUTO(secret) char *url = dr_strdup(dr_args_text(c->args, "url", ""));
-    const struct dr_draft_source source = {url,
-                                           .database = dr_args_text(c->args, "database", nullptr)};
+    const struct dr_draft_source source = {
+        url, .database = dr_args_text(c->args, "database", nullptr),
+        .people = is_map ? dr_args_text(c->args, "people", nullptr) : nullptr};
     const struct dr_draft_judge judge = {&c->config.rules, plan_draft};
     bool has_ended = false;
     const struct dr_draft_asker terminal = {dr_cli_ask_about_links, &has_ended};
@@ -219,7 +226,12 @@ static enum dr_code put_findings(struct dr_cli *c, const struct dr_coverage_quer
     c->error_source = DR_AT_STORE;
     DR_TRY(dr_draft_check_maps(query, &result, &text, &warnings, err));
     for (char *rest = warnings.data; rest != nullptr && rest[0] != '\0';) {
-        dr_cli_warn("%s", strsep(&rest, "\n"));
+        const char *line = strsep(&rest, "\n");
+        if (line[0] == ' ') {
+            (void)fprintf(stderr, "%s\n", line);
+        } else {
+            dr_cli_warn("%s", line);
+        }
     }
     if (query->schemas != nullptr && dr_json_get_length(result, "findings") == 0) {
         c->error_source = DR_AT_NOTHING;
@@ -247,7 +259,10 @@ static enum dr_code check_maps(struct dr_cli *c, struct dr_subject_map **map,
                                struct dr_draft_source *source, int *exit_out, struct dr_err *err)
 {
     DR_AUTO(json) json_t *fail_on = json_array();
-    struct dr_coverage_query query = {.map = map, .source = source, .fail_on = fail_on};
+    struct dr_coverage_query query = {.map = map,
+                                      .source = source,
+                                      .fail_on = fail_on,
+                                      .is_verbose = dr_args_has(c->args, "verbose")};
     c->error_source = DR_AT_NOTHING;
     for (uint32_t i = 0; dr_args_nth(c->args, "fail-on", i) != nullptr; i++) {
         const char *type = dr_args_nth(c->args, "fail-on", i);
@@ -275,7 +290,10 @@ enum dr_code dr_cli_subject_review(struct dr_cli *c, int *exit_out, struct dr_er
     c->error_source = DR_AT_NOTHING;
     DR_TRY(dr_subject_map_load_whole(dr_args_text(c->args, "map", nullptr), &map, err));
     DR_TRY(dr_subject_map_check_version(map, err));
-    const struct dr_coverage_query query = {.map = &map, .map_count = 1, .schemas = schemas};
+    const struct dr_coverage_query query = {.map = &map,
+                                            .map_count = 1,
+                                            .schemas = schemas,
+                                            .is_verbose = dr_args_has(c->args, "verbose")};
     return put_findings(c, &query, exit_out, err);
 }
 

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/mem.h"
 #include "sql/table/outline.h"
 
 /* The roles that a person can have in a row. */
@@ -290,6 +291,107 @@ static bool is_loose(const json_t *table, const json_t *column)
     return dr_guess_link(table, column) == nullptr && !dr_guess_is_key(table, name_of(column));
 }
 
+/* ---- the index ---- */
+
+static void add_under(json_t **lists, const char *name, json_t *table)
+{
+    DR_AUTO(free) char *key = dr_strdup(name);
+    for (char *at = key; *at != '\0'; at++) {
+        *at = (char)tolower((unsigned char)*at);
+    }
+    if (*lists == nullptr) {
+        *lists = json_object();
+    }
+    if (json_object_get(*lists, key) == nullptr) {
+        (void)json_object_set_new_nocheck(*lists, key, json_array());
+    }
+    (void)json_array_append(json_object_get(*lists, key), table);
+}
+
+static const json_t *find_under(const json_t *lists, const char *name, size_t bytes)
+{
+    DR_AUTO(free) char *key = dr_memdup(name, bytes + 1);
+    for (size_t i = 0; i < bytes; i++) {
+        key[i] = (char)tolower((unsigned char)key[i]);
+    }
+    return json_object_getn(lists, key, bytes);
+}
+
+void dr_guess_index_add(struct dr_guess_index *index, json_t *table)
+{
+    char word[DR_GUESS_WORD_BYTES];
+    add_under(&index->by_word, dr_guess_singular(name_of(table), word), table);
+    add_under(&index->by_name, name_of(table), table);
+    DR_JSON_EACH (column, json_object_get(table, "columns")) {
+        if (dr_guess_is_key(table, name_of(column))) {
+            add_under(&index->by_key, name_of(column), table);
+            index->has_text_ids |=
+                dr_guess_has_class(column, "text id") && dr_guess_contains_people(name_of(table));
+        }
+    }
+}
+
+struct dr_guess_index dr_guess_index_of(const json_t *tables)
+{
+    struct dr_guess_index index = {};
+    DR_JSON_EACH (table, tables) {
+        dr_guess_index_add(&index, table);
+    }
+    return index;
+}
+
+void dr_guess_index_fini(struct dr_guess_index *index)
+{
+    json_decref(index->by_word);
+    json_decref(index->by_name);
+    json_decref(index->by_key);
+    *index = (struct dr_guess_index){};
+}
+
+const json_t *dr_guess_tables_with_key(const struct dr_guess_index *index, const char *name)
+{
+    return find_under(index->by_key, name, strlen(name));
+}
+
+/* Whether the column refers to the tables of one word. With `own`, that table and those of people
+ * do not count. */
+static bool refers_to_word(const json_t *alike, const json_t *column, const json_t *own)
+{
+    const json_t *other = json_array_get(alike, json_array_get(alike, 0) == own);
+    if (other == nullptr || (own != nullptr && dr_guess_contains_people(name_of(other)))) {
+        return false;
+    }
+    return dr_guess_refers_to(column, name_of(other));
+}
+
+/* A column's name contains the word of any table that it refers to, so each part is looked up. */
+static bool refers_to_other(const struct dr_guess_index *index, const json_t *column,
+                            const json_t *own)
+{
+    const char *name = name_of(column);
+    const size_t length = strlen(name);
+    if (strcasestr(name, "id") == nullptr) {
+        return refers_to_word(find_under(index->by_word, name, length), column, own);
+    }
+    for (size_t from = 0; from < length; from++) {
+        for (size_t bytes = 1;
+             bytes < DR_GUESS_WORD_BYTES && isalnum((unsigned char)name[from + bytes - 1]);
+             bytes++) {
+            if (refers_to_word(find_under(index->by_word, name + from, bytes), column, own)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+bool dr_guess_refers_to_any(const struct dr_guess_index *index, const json_t *column)
+{
+    return refers_to_other(index, column, nullptr);
+}
+
+/* ---- columns without a foreign key ---- */
+
 /* Such as a history table: it has nearly all columns of `people`. */
 static bool is_copy_of(const json_t *table, const json_t *people)
 {
@@ -305,8 +407,8 @@ static bool is_copy_of(const json_t *table, const json_t *people)
     return count >= COLUMNS_MIN && 4 * count > 3 * json_array_size(all);
 }
 
-bool dr_guess_has_key_name(const json_t *tables, const json_t *table, const json_t *column,
-                           const json_t *people)
+bool dr_guess_has_key_name(const struct dr_guess_index *tables, const json_t *table,
+                           const json_t *column, const json_t *people)
 {
     char word[DR_GUESS_WORD_BYTES];
     const char *name = name_of(column) + (name_of(column)[0] == '_');
@@ -317,26 +419,13 @@ bool dr_guess_has_key_name(const json_t *tables, const json_t *table, const json
         !(strcasecmp(name, dr_guess_singular(name, word)) == 0 &&
           dr_outline_has_word(name,
                               "id pk key uuid guid oid rowid code name no nr num number ref slug"));
+    const json_t *alike = dr_guess_tables_with_key(tables, name_of(column));
     size_t keys = 0;
-    for (size_t i = 0; is_telling && i < json_array_size(tables); i++) {
-        const json_t *other = json_array_get(tables, i);
-        keys += other != people && dr_guess_is_key(other, name_of(column)) &&
-                dr_guess_link(other, column) == nullptr;
+    for (size_t i = 0; is_telling && keys < 2 && i < json_array_size(alike); i++) {
+        const json_t *other = json_array_get(alike, i);
+        keys += other != people && dr_guess_link(other, column) == nullptr;
     }
     return (is_telling && keys < 2) || is_copy_of(table, people);
-}
-
-static bool has_text_ids(const json_t *tables)
-{
-    bool has = false;
-    for (size_t i = 0; !has && i < json_array_size(tables); i++) {
-        const json_t *t = json_array_get(tables, i), *columns = json_object_get(t, "columns");
-        DR_JSON_EACH (c, columns) {
-            has |= dr_guess_is_key(t, name_of(c)) && dr_guess_has_class(c, "text id") &&
-                   dr_guess_contains_people(name_of(t));
-        }
-    }
-    return has;
 }
 
 const char *dr_guess_type_column(const json_t *table, const json_t *column)
@@ -407,7 +496,8 @@ static bool is_id_of_role(const char *name)
     return is_id;
 }
 
-bool dr_guess_is_loose_role(const json_t *tables, const json_t *table, const json_t *column)
+bool dr_guess_is_loose_role(const struct dr_guess_index *tables, const json_t *table,
+                            const json_t *column)
 {
     char last[DR_GUESS_WORD_BYTES];
     const char *name = name_of(column);
@@ -421,14 +511,9 @@ bool dr_guess_is_loose_role(const json_t *tables, const json_t *table, const jso
         (dr_guess_is_mention(name) && dr_guess_is_id_of(name, "user"));
     is_role = is_role && is_loose(table, column) &&
               (dr_guess_has_class(column, "id number") ||
-               (dr_guess_has_class(column, "text") && has_text_ids(tables))) &&
+               (dr_guess_has_class(column, "text") && tables->has_text_ids)) &&
               dr_guess_type_column(table, column) == nullptr;
-    for (size_t i = 0; is_role && i < json_array_size(tables); i++) { /* such as "authors" */
-        const char *other = name_of(json_array_get(tables, i));
-        is_role = json_array_get(tables, i) == table || dr_guess_contains_people(other) ||
-                  !dr_guess_refers_to(column, other);
-    }
-    return is_role;
+    return is_role && !refers_to_other(tables, column, table); /* such as "authors" */
 }
 
 bool dr_guess_is_plain_reference(const json_t *table, const json_t *column, const char *people)
@@ -444,11 +529,11 @@ bool dr_guess_is_plain_reference(const json_t *table, const json_t *column, cons
             dr_outline_has_word(name, dr_guess_singular(name_of(table), own)));
 }
 
-bool dr_guess_is_loose_reference(const json_t *tables, const json_t *table, const json_t *column,
-                                 const char *people)
+bool dr_guess_is_loose_reference(const struct dr_guess_index *tables, const json_t *table,
+                                 const json_t *column, const char *people)
 {
     char buf[DR_GUESS_WORD_BYTES];
-    DR_JSON_EACH (other, tables) {
+    DR_JSON_EACH (other, find_under(tables->by_name, people, strlen(people))) {
         if (strcmp(name_of(other), people) == 0 &&
             dr_guess_has_key_name(tables, table, column, other)) {
             return true;

@@ -52,20 +52,38 @@ bool dr_guess_may_hide_values(const char *table, const json_t *column);
 /* dr_guess_is_id_of, a name like "id_user", or a number that is called like "user". */
 bool dr_guess_refers_to(const json_t *column, const char *table);
 bool dr_guess_is_key(const json_t *table, const char *name); /* that column alone */
+
+/* Finds tables by their names and keys, so that no guess has to visit all of them. Zeroed, it is
+ * empty. */
+struct dr_guess_index {
+    json_t *by_word, *by_name, *by_key; /* each is {TEXT IN SMALL LETTERS: [TABLE]} */
+    bool has_text_ids;                  /* a table of people has a text or a UUID as its key */
+};
+/* Keeps references to the tables. A later change of a table's key is not seen. */
+void dr_guess_index_add(struct dr_guess_index *index, json_t *table);
+struct dr_guess_index dr_guess_index_of(const json_t *tables);
+void dr_guess_index_fini(struct dr_guess_index *index);
+#define dr_auto_guess_index dr_guess_index_fini
+/* The tables whose key is one column of that name, as a borrowed list; or NULL. */
+const json_t *dr_guess_tables_with_key(const struct dr_guess_index *index, const char *name);
+/* dr_guess_refers_to for any of the tables. */
+bool dr_guess_refers_to_any(const struct dr_guess_index *index, const json_t *column);
+
 /* Whether the column has no foreign key, and is named as the key of `people` is, such as "custno".
  * A name like "id", or one that several other `tables` use for their own key, says nothing, except
  * in a table that has nearly all columns of `people`. */
-bool dr_guess_has_key_name(const json_t *tables, const json_t *table, const json_t *column,
-                           const json_t *people);
+bool dr_guess_has_key_name(const struct dr_guess_index *tables, const json_t *table,
+                           const json_t *column, const json_t *people);
 /* A number such as "post_author" or "created_by" without a foreign key, unless one of the `tables`
  * has the role's name. It may be a text if the people's key is a text or a UUID. */
-bool dr_guess_is_loose_role(const json_t *tables, const json_t *table, const json_t *column);
+bool dr_guess_is_loose_role(const struct dr_guess_index *tables, const json_t *table,
+                            const json_t *column);
 /* dr_guess_refers_to, unless a further word leaves open whose id it is: "github_user_id" may be of
  * another system, and "act_user_id" of somebody who does not own the row. */
 bool dr_guess_is_plain_reference(const json_t *table, const json_t *column, const char *people);
 /* Whether the column seems to hold ids of `people`, and no foreign key watches over it. */
-bool dr_guess_is_loose_reference(const json_t *tables, const json_t *table, const json_t *column,
-                                 const char *people);
+bool dr_guess_is_loose_reference(const struct dr_guess_index *tables, const json_t *table,
+                                 const json_t *column, const char *people);
 /* The entry of the table's "parents" that has the column; or NULL. Accepts NULL. */
 json_t *dr_guess_link(const json_t *table, const json_t *column);
 /* "owner_type" for the column "owner_id", unless that is a primary or foreign key; or NULL. */

@@ -171,6 +171,7 @@ struct comparison {
     json_t *tables;    /* of the outlines. Each gains "places", and "is_reached" */
     json_t *by_name;   /* the same, by their names in a SCHEMA */
     struct dr_review *out;
+    struct dr_guess_index all, reached;
     bool has_foreign_keys; /* otherwise nothing shows that a new table is unrelated */
 };
 
@@ -272,14 +273,9 @@ static bool describe(const struct comparison *c, const json_t *table, const json
 
 static bool sounds_personal(const struct comparison *c, const json_t *table, const json_t *column)
 {
-    DR_JSON_EACH (other, c->tables) {
-        if (dr_json_get_flag(other, "is_reached") &&
-            dr_guess_refers_to(column, dr_json_get_string(other, "name"))) {
-            return true;
-        }
-    }
-    return dr_guess_is_personal(dr_json_get_string(table, "name"), column) ||
-           dr_guess_names_a_person(column) || dr_guess_is_loose_role(c->tables, table, column) ||
+    return dr_guess_refers_to_any(&c->reached, column) ||
+           dr_guess_is_personal(dr_json_get_string(table, "name"), column) ||
+           dr_guess_names_a_person(column) || dr_guess_is_loose_role(&c->all, table, column) ||
            dr_guess_type_column(table, column) || dr_guess_content_type_column(table, column);
 }
 
@@ -371,7 +367,8 @@ enum dr_code dr_review_compare(const char *url, const json_t *scope, struct dr_r
 {
     char usual[NAME_BYTES] = "", buffer[NAME_BYTES];
     DR_AUTO(json) json_t *tables = json_array(), *by_name = json_object(), *named = json_object();
-    struct comparison c = {scope, usual, tables, by_name, out, false};
+    struct comparison c = {
+        .scope = scope, .usual = usual, .tables = tables, .by_name = by_name, .out = out};
     const char *name;
     json_t *table, *ignored;
     size_t i;
@@ -396,10 +393,19 @@ enum dr_code dr_review_compare(const char *url, const json_t *scope, struct dr_r
         }
     }
     mark_reached(&c);
+    c.all = dr_guess_index_of(tables);
+    json_array_foreach(tables, i, table)
+    {
+        if (dr_json_get_flag(table, "is_reached")) {
+            dr_guess_index_add(&c.reached, table);
+        }
+    }
     json_object_foreach(by_name, name, table)
     {
         compare_table(&c, name, table);
     }
+    dr_guess_index_fini(&c.all);
+    dr_guess_index_fini(&c.reached);
     return out->schema != nullptr && out->unreviewed != nullptr ? DR_OK : dr_fail_text(err);
 }
 

@@ -174,6 +174,9 @@ static uint64_t extend(struct family_model *m, struct family_table *t, enum set 
     const char *is_new =
         *size == 0 ? "1 = 1"
                    : is_not_in(db, &t->key, &t->key, second_name(m, t, set, COPY_TARGET), "");
+    if (*size > 0 && t->has_nullable_key) { /* a row with NULL would be new every time */
+        is_new = dr_sql_format(&db->x, "%s AND NOT %s", is_new, family_has_null_key(db, t));
+    }
     const char *rows = dr_sql_format(&db->x, "%s WHERE %s AND %s", source, condition, is_new);
     const uint64_t added = fill_set(m, t, set, rows, *size == 0);
     if (added > *size && db->x.is_pg && !m->has_inline_sets) {

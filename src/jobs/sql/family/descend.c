@@ -341,8 +341,10 @@ void family_purge_rows(struct family_run *r, struct family_rows locked)
     }
 }
 
-/* Rows without children go without being locked first. False if they must go by key instead. */
-static bool purge_leaves(struct family_run *r, struct family_table *t, const char *condition)
+/* Rows without children go without being locked first. False if they must go by key instead, which
+ * needs `have_keys`. */
+static bool purge_leaves(struct family_run *r, struct family_table *t, const char *condition,
+                         bool have_keys)
 {
     struct family_db *db = &r->db;
     uint64_t room = room_of(r);
@@ -375,7 +377,7 @@ static bool purge_leaves(struct family_run *r, struct family_table *t, const cha
     if (count <= room || !may_do_part(r)) {
         return true;
     }
-    if (t->key.count > 0) {
+    if (have_keys) {
         return false;
     }
     family_delete_some(r, t, condition, room);
@@ -383,9 +385,21 @@ static bool purge_leaves(struct family_run *r, struct family_table *t, const cha
     return true;
 }
 
+void family_purge_null_keys(struct family_run *r, struct family_table *t, const char *condition)
+{
+    if (t->has_nullable_key && is_going(r)) {
+        const char *is_null = family_has_null_key(&r->db, t);
+        (void)purge_leaves(r, t, dr_sql_format(&r->db.x, "(%s) AND %s", condition, is_null), false);
+    }
+}
+
 void family_purge_where(struct family_run *r, struct family_table *t, const char *condition)
 {
-    if (t->links == nullptr && purge_leaves(r, t, condition)) {
+    if (t->links == nullptr && purge_leaves(r, t, condition, t->key.count > 0)) {
+        return;
+    }
+    family_purge_null_keys(r, t, condition);
+    if (t->has_nullable_key && !is_going(r)) {
         return;
     }
     uint64_t room = room_of(r);

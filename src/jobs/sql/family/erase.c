@@ -152,6 +152,10 @@ static enum dr_code erase_families(void *run, struct dr_err *err)
     family_originals_read(r, &locked);
     family_set(&r->db, r->skips_precount ? "SET LOCAL statement_timeout = 500" : nullptr);
     family_purge_rows(r, locked);
+    if (keys->table->has_nullable_key && locked.count < keys->count && !r->state.is_sweeping) {
+        family_purge_null_keys(r, keys->table,
+                               family_erasable(&r->db, keys->table, keys->table->seed));
+    }
     family_set(&r->db, r->skips_precount ? "SET LOCAL statement_timeout = 0" : nullptr);
     r->skips_precount = false;
     if (locked.count < keys->count) { /* the application may have deleted a chosen row itself */

@@ -427,6 +427,37 @@ static void add_heirs(struct family_model *m, const json_t *tenant, const struct
     }
 }
 
+static bool is_target_of_all_links(const struct family_table *t,
+                                   const struct family_columns *columns)
+{
+    for (const struct family_link *l = t->links; l != nullptr; l = l->next) {
+        for (size_t i = 0; i < columns->count; i++) {
+            if (!family_columns_have(&l->to, columns->at[i])) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+/* A parent needs a key only for its rows with children. So a unique index that allows NULL will do
+ * if all links refer to it. The other rows are chosen in UTC, so the seed must need no zone. */
+static void take_nullable_key(const struct family_model *m, struct family_table *t)
+{
+    if (t->links == nullptr || m->is_whole || (t->seed != nullptr && m->zone != nullptr)) {
+        return;
+    }
+    for (const struct family_index *index = t->indexes; index != nullptr; index = index->next) {
+        const struct dr_sql_index *x = index->described;
+        if (x->is_unique && x->predicate == nullptr && index->columns.count == x->part_count &&
+            is_target_of_all_links(t, &index->columns)) {
+            t->key = index->columns;
+            t->has_nullable_key = true;
+            return;
+        }
+    }
+}
+
 static void add_links(struct family_model *m, const json_t *job, struct family_table *t)
 {
     const json_t *relations = json_object_get(job, "relations");
@@ -449,6 +480,9 @@ static void add_links(struct family_model *m, const json_t *job, struct family_t
         for (uint32_t k = 0; k < t->described->key.count; k++) {
             family_columns_add(m->db, &t->key, &t->column[t->described->key.at[k]]);
         }
+    }
+    if (t->key.count == 0 && dr_json_get_flag(job, "allow_no_key")) {
+        take_nullable_key(m, t);
     }
     add_to_handle(m->db, t, &t->key);
     for (struct family_link *l = t->links; l != nullptr; l = l->next) {

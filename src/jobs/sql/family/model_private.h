@@ -95,11 +95,13 @@ struct family_table {
     uint64_t engine_checked_in; /* the run's frames_begun when its engine was last checked */
     bool is_kept, is_purged;
     bool is_cyclic;
-    bool needs_check;           /* a batch has changed rows since the stamp was last compared */
-    unsigned sets_made;         /* census: a bit for each of its temporary tables */
-    size_t component;           /* shared by the tables of one cycle */
-    size_t visit, low;          /* of the search for cycles */
-    struct family_table *below; /* on that search's stack */
+    bool has_nullable_key; /* rows with NULL in `key` have no children, and go as rows without a key
+                            */
+    bool needs_check;      /* a batch has changed rows since the stamp was last compared */
+    unsigned sets_made;    /* census: a bit for each of its temporary tables */
+    size_t component;      /* shared by the tables of one cycle */
+    size_t visit, low;     /* of the search for cycles */
+    struct family_table *below;        /* on that search's stack */
     uint64_t chosen, kept, held, rows; /* census */
     uint64_t unrestorable, under_hold; /* of the chosen rows; they count as kept */
 };
@@ -418,6 +420,8 @@ void family_add_in(const struct family_db *db, const struct family_columns *targ
 /* The condition that a row of the link's child refers to one of `parents`, without its `when`. */
 const char *family_refers_to(struct family_db *db, const struct family_link *l,
                              const struct family_rows *parents);
+/* The condition that a row has NULL in the table's key. */
+const char *family_has_null_key(struct family_db *db, const struct family_table *t);
 /* The condition that finds `rows` by their key. */
 const char *family_by_key(struct family_db *db, const struct family_rows *rows);
 /* Assignments, each after a comma, that keep an UPDATE from changing automatic timestamps. */

@@ -182,6 +182,16 @@ void family_add_in(const struct family_db *db, const struct family_columns *targ
     dr_str_add(out, is_tuple ? db->x.syntax->tuples_close : ")");
 }
 
+const char *family_has_null_key(struct family_db *db, const struct family_table *t)
+{
+    struct dr_str text = {};
+    for (size_t i = 0; i < t->key.count; i++) {
+        dr_str_addf(&text, "%s%s IS NULL", i > 0 ? " OR " : "(", t->key.at[i]->quoted);
+    }
+    dr_str_addc(&text, ')');
+    return dr_sql_keep(&db->x, &text);
+}
+
 const char *family_by_key(struct family_db *db, const struct family_rows *rows)
 {
     struct dr_str text = {};

@@ -255,6 +255,8 @@ const char *family_children_of(struct family_run *r, const struct family_link *l
                                const struct family_rows *parents, struct dr_str *buffer);
 void family_purge_rows(struct family_run *r, struct family_rows locked);
 void family_purge_where(struct family_run *r, struct family_table *t, const char *condition);
+/* Only those of the rows that have NULL in a nullable key. */
+void family_purge_null_keys(struct family_run *r, struct family_table *t, const char *condition);
 void family_follow(struct family_run *r, const struct family_link *l, const char *condition);
 
 /* ---- survey.c ---- */

@@ -218,6 +218,17 @@ static json_t *stores_json(const struct certifier *c)
     return stores;
 }
 
+/* A row that several entries have masked counts for one of them. */
+static void count_masked_once(const json_t *site, json_t *row)
+{
+    const json_int_t elsewhere = dr_json_get_integer(site, "counted_elsewhere");
+    const json_int_t excess =
+        dr_json_get_integer(row, "masked") - dr_json_get_integer(site, "count");
+    if (excess > 0) {
+        dr_json_increase(row, "masked", excess < elsewhere ? -excess : -elsewhere);
+    }
+}
+
 /* Fills in what stays, and returns the reasons. A child is verified together with its root. Also
  * counts c->undecided. */
 static json_t *finish_places(struct certifier *c, json_int_t *unsearched_out)
@@ -232,6 +243,7 @@ static json_t *finish_places(struct certifier *c, json_int_t *unsearched_out)
         const json_int_t blocked = dr_json_get_integer(site, "blocked");
         const json_int_t rest =
             dr_json_get_integer(site, "count") - dr_json_get_integer(row, "deleted") - blocked;
+        count_masked_once(site, row);
         (void)json_object_set(row, "blocked", json_object_get(site, "blocked"));
         if (strcmp(action, "keep") == 0) {
             dr_json_increase(row, "kept", rest);

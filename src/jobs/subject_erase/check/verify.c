@@ -26,6 +26,7 @@
 #include "base/json_write.h"
 #include "base/unicode.h"
 #include "base/words.h"
+#include "engine/privacy/subject/guess.h"
 #include "jobs/subject_erase/check/verify_private.h"
 #include "sql/table/outline.h"
 #include "store/description.h"
@@ -505,7 +506,9 @@ static enum dr_code search_database(struct verifier *v, const char *database, js
                               "is_missing", true);
     rc = note_failure(v, blank, rc, err);
     verify_add_missing(v, tables, tables != nullptr ? mapped : nullptr, blank);
+    DR_AUTO(guess_index) struct dr_guess_index index = dr_guess_index_of(tables);
     v->tables = tables;
+    v->index = &index;
     v->mapped = mapped;
     DR_TRY(rc);
     DR_TRY(read_content_types(v, err));

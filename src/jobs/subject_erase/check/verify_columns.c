@@ -58,7 +58,7 @@ static bool may_contain(const struct verifier *v, const struct target *t, const 
         return compared != nullptr ? json_object_get(compared, name) != nullptr
                : kind->of == nullptr
                    ? is_missed_key(v, t->table, column, name)
-                   : dr_guess_is_loose_reference(v->tables, t->table, column, kind->of);
+                   : dr_guess_is_loose_reference(v->index, t->table, column, kind->of);
     }
     return json_object_get(compared, name) != nullptr ||
            (strcmp(name, SUBJECT_ADDRESSES) == 0

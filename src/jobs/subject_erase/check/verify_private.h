@@ -62,10 +62,11 @@ struct verifier {
     struct command command;
     json_t *result;
     const struct dr_store_subject *traits;
-    struct dr_sqldb *db;   /* NULL without SQL */
-    const json_t *tables;  /* of the database that is being searched */
-    const json_t *mapped;  /* what the command says about them */
-    json_t *content_types; /* Django's: {"APP_MODEL" or "MODEL": ID} */
+    struct dr_sqldb *db;                /* NULL without SQL */
+    const json_t *tables;               /* of the database that is being searched */
+    const struct dr_guess_index *index; /* of those */
+    const json_t *mapped;               /* what the command says about them */
+    json_t *content_types;              /* Django's: {"APP_MODEL" or "MODEL": ID} */
     struct target target[TABLES_PER_SAMPLE];
     size_t target_count;
     const struct target *current; /* the one that is being read */

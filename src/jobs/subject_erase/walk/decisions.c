@@ -76,7 +76,8 @@ struct referrers {
     const char *const *column;
     uint32_t column_count;
     size_t rows;
-    json_t *values; /* by which they refer; or NULL */
+    json_t *values;         /* by which they refer; or NULL */
+    struct dr_set *cleared; /* gets their ids; or NULL */
 };
 
 static void take_foreign(void *arg, json_t *row, const char *id, size_t bytes)
@@ -86,16 +87,19 @@ static void take_foreign(void *arg, json_t *row, const char *id, size_t bytes)
         return;
     }
     r->rows++;
+    if (r->cleared != nullptr && !dr_set_add(r->cleared, id, bytes)) {
+        r->search->cleared_again++;
+    }
     if (r->values != nullptr) {
         subject_combine(r->search, row, r->column, r->column_count, r->values);
     }
 }
 
 /* Adds their references to `values`, which may be NULL. Several sites may have the same parent, so
- * `asked` has the keys that are counted already. With `skips_blocked`, only parents count that are
- * erased. */
+ * `asked` has the keys that are counted already. With `is_cleared`, only parents count that are
+ * erased, and the rows go to their table's `cleared`. */
 static size_t count_referrers(struct subject_search *s, const struct subject_link *l,
-                              bool skips_blocked, json_t *asked, json_t *values)
+                              bool is_cleared, json_t *asked, json_t *values)
 {
     const struct dr_sql_foreign_key *k = l->key;
     DR_AUTO(json) json_t *parents = json_array();
@@ -103,7 +107,7 @@ static size_t count_referrers(struct subject_search *s, const struct subject_lin
     for (size_t n = 0; n < l->parent->seen.ids.count; n++) {
         json_t *row = json_array_get(l->parent->seen.rows, n);
         const size_t before = json_object_size(keys);
-        if (!skips_blocked || !subject_is_blocked(s, l->parent, n)) {
+        if (!is_cleared || !subject_is_blocked(s, l->parent, n)) {
             subject_combine(s, row, k->parent_column, k->columns.count, keys);
         }
         if (json_object_size(keys) > before) {
@@ -113,6 +117,7 @@ static size_t count_referrers(struct subject_search *s, const struct subject_lin
     DR_AUTO(json)
     json_t *tuples = subject_tuples_of(s, parents, 0, k->parent_column, k->columns.count);
     struct referrers r = {s, l->table, k->child_column, k->columns.count, .values = values};
+    r.cleared = is_cleared ? &s->table[subject_table_index(s, l->table)].cleared : nullptr;
     subject_rows_each(s, l->table, k->child_column, k->columns.count, tuples, take_foreign, &r);
     return r.rows;
 }
@@ -179,6 +184,10 @@ static void report_referrers(struct subject_search *s, const struct subject_link
 void subject_decisions_report_mentions(struct subject_search *s)
 {
     DR_AUTO(json) json_t *asked = json_object();
+    s->cleared_again = 0;
+    for (size_t i = 0; i < s->table_count; i++) {
+        dr_set_fini(&s->table[i].cleared);
+    }
     for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
         const struct subject_link *l = s->link[i];
         if (l->decision == nullptr || l->is_repeated || l->child != nullptr ||

@@ -81,7 +81,7 @@ static const char *rule_name(const struct writer *w, const struct subject_link *
     if (w->use != SUBJECT_PREVIEW && !l->is_in_cycle) {
         return "keep";
     }
-    bool can_be_reset = l->table->key.count > 0;
+    bool can_be_reset = l->table->key.count > 0 && !subject_key_allows_null(l->table);
     for (uint32_t i = 0; i < l->key->columns.count; i++) {
         const struct dr_sql_column *c = dr_sql_table_column(l->table, l->key->child_column[i]);
         /* In SQLite, a column of the primary key may be nullable. */
@@ -125,6 +125,17 @@ static json_t *relations_json(const struct writer *w)
     return list;
 }
 
+static bool has_parent_with_nullable_key(const struct writer *w)
+{
+    for (size_t i = 0; i < w->search->link_count; i++) {
+        const struct subject_site *parent = w->search->link[i]->parent;
+        if (parent->root == w->site->root && subject_key_allows_null(parent->table)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static json_t *sql_job(const struct writer *w, const struct dr_subject_selection *sel)
 {
     const struct dr_sql_table *t = w->site->table;
@@ -142,7 +153,9 @@ static json_t *sql_job(const struct writer *w, const struct dr_subject_selection
                             dr_subject_keys(sel), "keys_columns", columns);
     if (is_family) {
         dr_json_put(&job, "relations", relations_json(w));
-    } else if (t->key.count == 0) {
+    }
+    const bool lacks_key = t->key.count == 0 || subject_key_allows_null(t);
+    if (is_family ? has_parent_with_nullable_key(w) : lacks_key) {
         dr_json_put(&job, "allow_no_key", json_true());
     }
     return job;
@@ -342,6 +355,7 @@ static void add_by_values(struct writer *w)
         if (l->child == site && !l->is_repeated) {
             DR_AUTO(json) json_t *parents = list_parents(w->search, l);
             json_t *tuples = subject_tuples_of(w->search, parents, 0, l->key->parent_column, count);
+            (void)json_array_extend(tuples, l->gone_keys);
             add_jobs(w, (struct dr_subject_selection){.column = l->key->child_column,
                                                       .column_count = count,
                                                       .tuples = tuples});
@@ -382,6 +396,18 @@ static bool is_inexact(const struct subject_site *site)
            (site->near_misses > 0 || site->withheld->count > 0 || site->blocked > 0);
 }
 
+/* Whether a list of keys can name all rows of the site. */
+static bool has_keyed_rows(const struct subject_site *site)
+{
+    const struct dr_sql_table *t = site->table;
+    DR_JSON_EACH (row, subject_key_allows_null(t) ? site->rows : nullptr) {
+        if (!subject_row_has_key(t, row)) {
+            return false;
+        }
+    }
+    return t->key.count > 0 && t->key.count <= DR_KEY_PARTS_MAX;
+}
+
 /* An erasure takes the items that were read, where they were. Looking again asks by the values, to
  * find what has been written since. */
 json_t *subject_jobs(struct subject_search *s, const struct subject_site *site,
@@ -389,8 +415,7 @@ json_t *subject_jobs(struct subject_search *s, const struct subject_site *site,
 {
     struct writer w = {s, site, use, json_array(), nullptr};
     const struct dr_sql_table *t = site->table;
-    bool has_keys = t != nullptr ? t->key.count > 0 && t->key.count <= DR_KEY_PARTS_MAX
-                                 : site->place->traits->only_estimates;
+    bool has_keys = t != nullptr ? has_keyed_rows(site) : site->place->traits->only_estimates;
     for (size_t i = 0; t == nullptr && site->place->elements == nullptr && i < s->site_count; i++) {
         /* The mask of another place may take away the values first. */
         has_keys |= i != site->index && s->site[i]->action == DR_SUBJECT_MASK &&
@@ -415,7 +440,7 @@ json_t *subject_jobs(struct subject_search *s, const struct subject_site *site,
             site->place->where);
     } else if (needs_keys && t != nullptr && !has_keys) {
         subject_fail(s, DR_REFUSED,
-                     "%s: the table has no key, so the person's rows cannot be told from those "
+                     "%s: the person's rows have no key, so they cannot be told from those "
                      "of others that have the same or similar values; add a primary key, or set "
                      "\"shared: erase\" or \"ignore_case\" to take those too",
                      site->place->where);

@@ -197,9 +197,10 @@ static void release(struct subject_search *s, struct subject_link *l)
     const struct subject_site *staying = l->child;
     bool is_possible = false;
     l->rule = SUBJECT_GONE_BEFORE;
-    for (size_t i = 0; i < s->map->place_count; i++) {
+    for (size_t i = 0; i < s->site_count; i++) {
         struct subject_site *site = s->site[i];
-        if (site->table == l->table && (l->child == nullptr || l->child == site)) {
+        const bool is_place_of_table = i < s->map->place_count && site->table == l->table;
+        if (l->child != nullptr ? l->child == site : is_place_of_table) {
             const bool is_releasing = subject_mask_releases(site, l->key);
             site->is_releasing = site->is_releasing || is_releasing;
             is_possible = is_possible || is_releasing || site->action == DR_SUBJECT_DELETE;
@@ -267,7 +268,7 @@ static void apply_sharing(const struct subject_search *s, struct subject_link *l
     }
 }
 
-/* A deletion clears its mentions itself. Those of a masked person need a site with a mask. */
+/* Adds a site whose mask clears the link's mentions. */
 static void add_clearing_site(struct subject_search *s, struct subject_link *l)
 {
     struct dr_subject_place place = {.name = subject_link_name(s, l->table, l->key),
@@ -290,7 +291,19 @@ static void add_clearing_site(struct subject_search *s, struct subject_link *l)
         l->child->db = l->parent->db;
         l->child->table = l->table;
         l->child->is_listed = l->child->is_mention = l->child->has_own_job = true;
+        l->child->is_releasing = l->rule == SUBJECT_GONE_BEFORE;
     }
+}
+
+/* A deletion clears its mentions itself. But it needs a key for their rows, and it does not happen
+ * if an earlier erasure has deleted the parent already. */
+static bool needs_mask_before_deletion(const struct subject_search *s, const struct subject_link *l)
+{
+    const struct dr_sql_table *t = l->table;
+    const bool lacks_key =
+        t->dialect != DR_SQL_SQLITE && (t->key.count == 0 || subject_key_allows_null(t));
+    return l->parent->action == DR_SUBJECT_DELETE && !s->map->is_converted_for_erasure &&
+           (lacks_key || (!l->is_declared && subject_has_earlier(s)));
 }
 
 static void clear_mention(struct subject_search *s, struct subject_link *l)
@@ -304,7 +317,10 @@ static void clear_mention(struct subject_search *s, struct subject_link *l)
         return;
     }
     l->is_mention = true;
-    if (l->parent->action == DR_SUBJECT_DELETE && !subject_key_resets(l->key)) {
+    if (is_nullable && !l->is_repeated && needs_mask_before_deletion(s, l)) {
+        l->rule = SUBJECT_GONE_BEFORE;
+        add_clearing_site(s, l);
+    } else if (l->parent->action == DR_SUBJECT_DELETE && !subject_key_resets(l->key)) {
         l->rule = is_nullable ? SUBJECT_SET_NULL : SUBJECT_GONE_BEFORE;
     }
 }
@@ -489,9 +505,9 @@ static void choose_read(struct subject_search *s)
         site->is_related = site->has_links;
         site->is_read =
             site->table != nullptr &&
-            (!s->is_erasing || s->has_holds || site->root == site || site->has_own_job ||
-             site->has_links || site->action != DR_SUBJECT_DELETE || site->wanted.count > 0 ||
-             has_several_owners(s, site->table));
+            (!s->is_erasing || s->has_holds || subject_has_earlier(s) || site->root == site ||
+             site->has_own_job || site->has_links || site->action != DR_SUBJECT_DELETE ||
+             site->wanted.count > 0 || has_several_owners(s, site->table));
         for (size_t k = 0; site->table != nullptr && k < s->site_count; k++) {
             site->is_read = site->is_read || (k != i && s->site[k]->table == site->table);
         }

@@ -90,27 +90,29 @@ bool subject_rows_are_sifted(const struct subject_site *site, const char *field)
     return site->given != nullptr && may_be_list;
 }
 
-/* Sets q->text as a list of keys takes the value. */
-static void read_text(struct query *q, const struct dr_sql_column *c, const struct dr_value *v)
+void subject_cell_text(struct dr_cells *cells, uint32_t column, const struct dr_value *v,
+                       struct dr_str *out)
 {
-    dr_str_clear(&q->text);
+    dr_str_clear(out);
     if (v->type == DR_V_INT) {
-        dr_str_addf(&q->text, "%" PRId64, v->i);
+        dr_str_addf(out, "%" PRId64, v->i);
         return;
     }
-    const struct dr_cell cell = dr_cells_get(&q->cells, (uint32_t)(c - q->table->column), v);
+    const struct dr_cell cell = dr_cells_get(cells, column, v);
     if (cell.kind == DR_CELL_BYTES || cell.kind == DR_CELL_BAD_TEXT) {
         const char *prefix = cell.len > 0 ? "\\x" : "";
-        dr_str_add(&q->text, prefix);
-        dr_json_write_hex(&q->text, cell.data, cell.len);
+        dr_str_add(out, prefix);
+        dr_json_write_hex(out, cell.data, cell.len);
         return;
     }
-    size_t len = cell.len;
-    /* PostgreSQL pads a char(n) with blanks. */
-    while (len > 0 && cell.data[len - 1] == ' ' && strcmp(c->base_type, "bpchar") == 0) {
-        len--;
-    }
-    dr_str_addn(&q->text, cell.data, len);
+    dr_str_addn(out, cell.data, cell.len);
+}
+
+/* Sets q->text. */
+static void read_text(struct query *q, const struct dr_sql_column *c, const struct dr_value *v)
+{
+    subject_cell_text(&q->cells, (uint32_t)(c - q->table->column), v, &q->text);
+    subject_trim_padding(c, &q->text);
 }
 
 /* A new value for a row: null, parsed JSON, or a text. Overwrites q->text. */
@@ -141,10 +143,11 @@ static void add_to_id(struct query *q, const struct dr_value *value, uint32_t co
 
 /* Sets q->id to the row's key. A row without a key is known by all its values, and by how many
  * equal rows came before it, which q->twins counts. */
-static void make_id(struct query *q, const struct dr_value *value)
+static void make_id(struct query *q, const json_t *row, const struct dr_value *value)
 {
+    const struct dr_sql_table *t = q->table;
     dr_str_clear(&q->id);
-    if (q->table->key.count > 0) {
+    if (subject_key_allows_null(t) ? subject_row_has_key(t, row) : t->key.count > 0) {
         const struct dr_value *key = value + q->whole_count; /* the first outputs */
         add_to_id(q, key, q->table->key.count);
         return;
@@ -276,8 +279,10 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
         const struct output *o = &q->output[i];
         subject_put(s, row, o->name, output_json(q, o, &value[q->whole_count + i]));
     }
-    make_id(q, value);
-    if (subject_ok(s)) {
+    make_id(q, row, value);
+    const bool is_wanted =
+        q->masked == nullptr || subject_masked_restore(s, q->table, q->masked, row);
+    if (is_wanted && subject_ok(s)) {
         if (q->site == nullptr) {
             q->take(q->take_arg, row, q->id.data, q->id.len);
         } else {
@@ -290,7 +295,7 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
 /* ---- running a query ---- */
 
 /* Sets q->archived, q->cells and the columns to read. A row is read whole for an export, and if it
- * has no key. */
+ * may have no key. */
 static void begin_query(struct query *q, const char *url)
 {
     const struct dr_sql_table *t = q->table;
@@ -303,7 +308,7 @@ static void begin_query(struct query *q, const char *url)
             .schema = t->schema, .table = t->name, .column_count = shown, .column = t->column}};
     const bool is_exported =
         q->search->wants_items && q->site != nullptr && q->site->take == nullptr;
-    const bool reads_whole = is_exported || t->key.count == 0;
+    const bool reads_whole = is_exported || t->key.count == 0 || subject_key_allows_null(t);
     q->whole_count = reads_whole ? shown : 0;
     dr_cells_init(&q->cells, &q->archived);
     subject_query_choose_outputs(q);
@@ -457,6 +462,36 @@ static void run_by_columns(struct query q, const char *const *column, uint32_t c
     run_query(&q, tuples, 0);
 }
 
+/* Runs the query for the rows that would match if earlier erasures had not masked them. */
+static void run_on_masked(struct query q, struct masked_match match)
+{
+    const struct dr_sql_table *t = q.table;
+    if (!subject_has_earlier(q.search)) {
+        return;
+    }
+    DR_AUTO(json) json_t *keys = subject_masked_keys(q.search, t, &match);
+    const char *column[DR_KEY_PARTS_MAX];
+    if (json_array_size(keys) > 0) {
+        for (uint32_t i = 0; i < t->key.count; i++) {
+            column[i] = t->column[t->key.at[i]].name;
+        }
+        q.masked = &match;
+        run_by_columns(q, column, t->key.count, keys);
+    }
+    dr_set_fini(&match.joined);
+}
+
+/* The same for the rows that referred by the link to one of `tuples`. */
+static void run_on_masked_referrers(struct query q, const struct subject_link *l,
+                                    const json_t *tuples)
+{
+    run_on_masked(q, (struct masked_match){.site = q.site,
+                                           .lookup = NO_LOOKUP,
+                                           .column = l->key->child_column,
+                                           .count = l->key->columns.count,
+                                           .tuples = tuples});
+}
+
 void subject_rows_each(struct subject_search *s, const struct dr_sql_table *t,
                        const char *const *column, uint32_t count, const json_t *tuples,
                        subject_take take, void *arg)
@@ -471,7 +506,13 @@ void subject_each_referrer(struct subject_search *s, const struct subject_link *
     const struct dr_sql_foreign_key *k = l->key;
     DR_AUTO(json)
     json_t *tuples = subject_rows_tuples(s, l->parent, 0, k->parent_column, k->columns.count);
+    (void)json_array_extend(tuples, l->gone_keys);
     subject_rows_each(s, l->table, k->child_column, k->columns.count, tuples, take, arg);
+    if (l->child != nullptr && !l->child->is_mention) {
+        run_on_masked_referrers(
+            (struct query){.search = s, .table = l->table, .take = take, .take_arg = arg}, l,
+            tuples);
+    }
 }
 
 void subject_rows_with(struct subject_search *s, const struct dr_sql_table *t, const char *column,
@@ -507,7 +548,26 @@ static bool has_rows_to_follow(const struct subject_link *l)
     return l->followed < json_array_size(l->parent->rows);
 }
 
-/* Adds to the link's child the rows that refer to those rows, and advances l->followed. */
+/* Adds to the link's child the rows that refer to one of `tuples`, or did before they were masked.
+ * No deletion of a parent reaches the latter, nor any if the parents `are_gone`. The child then
+ * gets a job of its own. */
+static void read_children(struct subject_search *s, const struct subject_link *l,
+                          const json_t *tuples, bool are_gone)
+{
+    struct subject_site *child = l->child;
+    const struct query q = {.search = s, .site = child, .table = l->table};
+    uint64_t reached = child->count;
+    run_by_columns(q, l->key->child_column, l->key->columns.count, tuples);
+    if (!are_gone) {
+        reached = child->count;
+    }
+    if (!child->is_mention) {
+        run_on_masked_referrers(q, l, tuples);
+    }
+    child->has_own_job |= child->count > reached && child->action == DR_SUBJECT_DELETE;
+}
+
+/* Reads the children of the rows that were not followed yet, and advances l->followed. */
 static void follow_link(struct subject_search *s, struct subject_link *l)
 {
     const struct dr_sql_foreign_key *k = l->key;
@@ -515,8 +575,30 @@ static void follow_link(struct subject_search *s, struct subject_link *l)
     json_t *tuples =
         subject_rows_tuples(s, l->parent, l->followed, k->parent_column, k->columns.count);
     l->followed = json_array_size(l->parent->rows);
-    run_by_columns((struct query){.search = s, .site = l->child, .table = l->table},
-                   k->child_column, k->columns.count, tuples);
+    read_children(s, l, tuples, false);
+}
+
+/* An earlier erasure may have deleted parents whose children its map lacked. Follows the next link
+ * under the root from the keys that archives know, and sets its `gone_keys`. Returns whether there
+ * was such a link. */
+static bool follow_gone_parents(struct subject_search *s, const struct subject_site *root)
+{
+    for (size_t i = 0; subject_has_earlier(s) && s->recalled != nullptr && i < s->link_count; i++) {
+        struct subject_link *l = s->link[i];
+        if (l->parent->root != root || l->child == nullptr || l->is_repeated ||
+            l->key->columns.count != 1 || l->gone_keys != nullptr) {
+            continue;
+        }
+        struct subject_site parent = *l->parent;
+        parent.name = subject_record_name(s, l->parent);
+        l->gone_keys = json_array();
+        DR_JSON_EACH (key, subject_recalled_values(s, &parent, l->key->parent_column[0])) {
+            subject_push(s, l->gone_keys, json_pack("[O]", key));
+        }
+        read_children(s, l, l->gone_keys, true);
+        return true;
+    }
+    return false;
 }
 
 /* Follows each link under the root once. Returns whether any had rows to follow. */
@@ -569,7 +651,7 @@ void subject_rows_follow(struct subject_search *s, const struct subject_site *ro
     while (has_moved) {
         has_moved = follow_links(s, root, false);
         if (!has_moved) {
-            has_moved = follow_links(s, root, true);
+            has_moved = follow_links(s, root, true) || follow_gone_parents(s, root);
         }
     }
 }
@@ -628,6 +710,10 @@ void subject_rows_read(struct subject_search *s, struct subject_site *root)
         }
         run_query(&q, values->tuples, values->read);
         add_spellings(&q, values->tuples);
+        if (root->take == nullptr && !root->is_mention && root->place->elements == nullptr) {
+            run_on_masked((struct query){.search = s, .site = root, .table = root->table},
+                          (struct masked_match){.site = root, .lookup = i});
+        }
         values->read = json_array_size(values->tuples);
     }
 }

@@ -126,6 +126,9 @@ void subject_query_choose_outputs(struct query *q)
     }
     add_paths(q, &s->table[subject_table_index(s, t)].needed, false);
     q->kept_count = q->output_count;
+    for (uint32_t i = 0; q->masked != nullptr && i < t->column_count; i++) {
+        add_path(q, t->column[i].name, false);
+    }
     if (q->site != nullptr && subject_repeated_is_checked(s, q->site)) {
         add_all_texts(q);
     }

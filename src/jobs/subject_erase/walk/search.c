@@ -440,6 +440,11 @@ static void forget_pass(struct subject_search *s)
     }
     for (size_t i = 0; i < s->link_count; i++) {
         s->link[i]->followed = 0;
+        json_decref(s->link[i]->gone_keys);
+        s->link[i]->gone_keys = nullptr;
+    }
+    for (size_t i = 0; i < s->table_count; i++) {
+        s->table[i].has_lost_masked = false;
     }
     memset(s->is_found, 0, json_array_size(s->people) * sizeof *s->is_found);
 }
@@ -481,6 +486,7 @@ static void run_passes(struct subject_search *s)
         count_shared(s, s->site[i]);
         warn_about(s, s->site[i]);
     }
+    subject_earlier_rows_report(s);
     subject_decisions_report(s);
     subject_omit(s);
     const bool shows_blocked = !s->wants_items && !s->takes_shared;
@@ -543,6 +549,7 @@ void subject_search_run(struct subject_search *s)
     if (s->site_count == 0) { /* it has failed before its first place */
         return;
     }
+    subject_earlier_rows_load(s);
     subject_decisions_prepare(s);
     subject_traces_choose(s);
     subject_names_choose(s);
@@ -589,12 +596,15 @@ void subject_search_fini(struct subject_search *s)
     }
     for (size_t i = 0; i < s->link_count; i++) {
         dr_set_fini(&s->link[i]->personal);
+        json_decref(s->link[i]->gone_keys);
     }
     for (size_t i = 0; i < s->table_count; i++) {
         dr_sql_table_destroy(s->table[i].table);
         subject_rowset_fini(&s->table[i].third_parties);
         dr_set_fini(&s->table[i].needed);
         dr_set_fini(&s->table[i].blocked);
+        dr_set_fini(&s->table[i].cleared);
+        subject_rowset_fini(&s->table[i].masked);
     }
     json_decref(s->left_parents);
     json_decref(s->unsearched);

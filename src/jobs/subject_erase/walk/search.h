@@ -97,6 +97,8 @@ struct subject_site {
     bool is_under_blocked; /* it has a job only because rows of its parents are blocked */
     uint64_t blocked;      /* rows that stay, although they are the people's; see blockers.c */
     uint64_t shared;       /* items that stay, because they also belong to others */
+    uint64_t
+        counted_elsewhere; /* masked or kept rows that another site's total has; see counts.c */
 
     /* Only in a stand-in, which is not among the search's sites: */
     subject_take take; /* gets the items, which are not kept */
@@ -132,13 +134,15 @@ struct subject_link {
     enum dr_subject_meaning meaning;        /* by the decision, unless that cannot be followed */
     enum dr_subject_sharing sharing;        /* by the decision, or else by its table's place */
     enum subject_rule rule;
-    bool lacks_rule;        /* an owner, but the only place of its table is about other rows */
-    bool strands_rows;      /* its rows stay and keep their reference, but their parents go */
-    bool is_in_cycle;       /* its rows must go before their parents, but one job takes both */
-    bool is_mention;        /* it only names the parent in somebody else's row; `child` is NULL */
-    bool is_deferred;       /* an owner, whose rows a place finds by itself */
-    bool is_repeated;       /* another partition of the table has the same key */
-    size_t followed;        /* rows of the parent */
+    bool lacks_rule;   /* an owner, but the only place of its table is about other rows */
+    bool strands_rows; /* its rows stay and keep their reference, but their parents go */
+    bool is_in_cycle;  /* its rows must go before their parents, but one job takes both */
+    bool is_mention;   /* it only names the parent in somebody else's row; `child` may clear it */
+    bool is_deferred;  /* an owner, whose rows a place finds by itself */
+    bool is_repeated;  /* another partition of the table has the same key */
+    size_t followed;   /* rows of the parent */
+    json_t *
+        gone_keys; /* tuples of the parents that only archives have; NULL until they are followed */
     struct dr_set personal; /* of a mention: the columns that seem to describe the person */
     struct subject_weight weight;
 };
@@ -151,6 +155,9 @@ struct subject_table {
     bool is_followed;                    /* the references to it are listed */
     struct dr_set needed;                /* further columns that each read must give */
     struct dr_set blocked;               /* ids; see blockers.c */
+    struct dr_set cleared;        /* ids of the rows that a deletion takes a reference from */
+    struct subject_rowset masked; /* by earlier erasures; see earlier_rows.c */
+    bool has_lost_masked;         /* one of those is the people's, and cannot be found again */
 };
 
 /* A column that holds further identities, or is proposed as one. */
@@ -168,6 +175,7 @@ struct subject_search {
     const json_t *recalled;   /* the same from archives; they count unless somebody else has them */
     json_t *archived_shared;  /* {IDENTIFIER: {VALUE: true}} in others' archived items, or NULL */
     const bool *is_on_record; /* of each person: an identifier was erased before; or NULL */
+    const json_t *earlier_ops; /* the people's erasures that can be undone, newest first; or NULL */
     struct subject_archives *archives; /* or NULL */
     bool is_erasing, wants_items;
     bool takes_shared;      /* for a legal hold: as if every place had "shared: erase" */
@@ -188,9 +196,10 @@ struct subject_search {
     size_t identity_column_count, identity_column_room;
     struct subject_table *table;
     size_t table_count, table_room;
-    bool *is_found;  /* of each person */
-    uint64_t others; /* other people whose items the request changes or shares */
-    json_t *refused; /* positions from 1 of those whose identifiers lead to two people */
+    bool *is_found;         /* of each person */
+    uint64_t others;        /* other people whose items the request changes or shares */
+    uint64_t cleared_again; /* references that a deletion takes from a row after its first */
+    json_t *refused;        /* positions from 1 of those whose identifiers lead to two people */
     struct dr_warnings *warnings;
     json_t *left_parents, *other_addresses; /* see traces.c; or NULL */
     struct dr_str updated;                  /* see dr_erasure_list_updated */
@@ -492,6 +501,10 @@ void subject_tables_close(struct subject_search *s); /* the connections */
 size_t subject_table_index(const struct subject_search *s, const struct dr_sql_table *t);
 /* The column that a path begins with, or NULL. */
 const struct dr_sql_column *subject_column_of(const struct dr_sql_table *t, const char *path);
+/* Whether t->key is only a unique index that allows NULL. Jobs take that for no key. */
+bool subject_key_allows_null(const struct dr_sql_table *t);
+/* Whether the row has a value in each column of its table's key, and there is one. */
+bool subject_row_has_key(const struct dr_sql_table *t, const json_t *row);
 /* Whether the paths include all columns of a unique index. */
 bool subject_is_unique(const struct dr_sql_table *t, const char *const *path, uint32_t count);
 /* Makes every read of the table give this column. */
@@ -635,6 +648,18 @@ json_t *subject_tuples_of(struct subject_search *s, const json_t *rows, size_t f
 /* Shows the rows that refer by the link to the rows of its parent. */
 void subject_each_referrer(struct subject_search *s, const struct subject_link *l,
                            subject_take take, void *arg);
+
+/* ---- earlier_rows.c: what earlier erasures of the people have masked ---- */
+
+static inline bool subject_has_earlier(const struct subject_search *s)
+{
+    return json_array_size(s->earlier_ops) > 0;
+}
+
+/* Once the tables are described: fills their `masked` from the archives. Blocks. */
+void subject_earlier_rows_load(struct subject_search *s);
+/* After the last pass: adds the tables with `has_lost_masked` to s->unsearched, and warns. */
+void subject_earlier_rows_report(struct subject_search *s);
 
 /* ---- traces.c: what an erasure's rows lead to outside the map ---- */
 

@@ -6,8 +6,10 @@
 
 #include "base/array.h"
 #include "base/words.h"
+#include "engine/privacy/subject/guess.h"
 #include "jobs/subject_erase/walk/search.h"
 #include "sql/db/sqldb_catalog.h"
+#include "sql/table/columns.h"
 
 constexpr size_t NAME_BYTES = 256;
 
@@ -60,6 +62,73 @@ static const struct dr_sql_table *find_known(const struct subject_search *s,
         }
     }
     return nullptr;
+}
+
+bool subject_key_allows_null(const struct dr_sql_table *t)
+{
+    if (t->unique_count == 0 || t->unique[0].is_primary) {
+        return false;
+    }
+    for (uint32_t i = 0; i < t->key.count; i++) {
+        if (t->column[t->key.at[i]].is_nullable) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool subject_row_has_key(const struct dr_sql_table *t, const json_t *row)
+{
+    for (uint32_t i = 0; i < t->key.count; i++) {
+        if (dr_json_get_text(row, t->column[t->key.at[i]].name) == nullptr) {
+            return false;
+        }
+    }
+    return t->key.count > 0;
+}
+
+static bool can_be_key(const struct dr_sql_table *t, const struct dr_sql_columns *columns)
+{
+    for (uint32_t i = 0; i < columns->count; i++) {
+        if (!t->column[columns->at[i]].is_archived) {
+            return false;
+        }
+    }
+    return columns->count <= DR_KEY_PARTS_MAX;
+}
+
+/* Whether a foreign key or a link of the map refers to the column. */
+static bool is_target(const struct subject_search *s, const struct dr_sql_table *t, uint32_t column)
+{
+    for (uint32_t i = 0; i < t->child_count; i++) {
+        if (dr_sql_columns_have(&t->child[i].columns, column)) {
+            return true;
+        }
+    }
+    for (uint32_t i = 0; i < s->map->link_count; i++) {
+        const struct dr_subject_link *link = &s->map->link[i];
+        if (dr_is_same_text(link->to_table, t->listed_name) &&
+            dr_is_same_text(link->to_column, t->column[column].name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Gives a table without a key a unique index that allows NULL as its key, preferably one that
+ * others refer to. It tells all rows apart that have values there. The converter goes without,
+ * because its rules must not change. */
+static void take_nullable_key(const struct subject_search *s, struct dr_sql_table *t)
+{
+    if (t == nullptr || t->key.count > 0 || !dr_subject_map_has_links(s->map)) {
+        return;
+    }
+    for (uint32_t i = t->unique_count; i-- > 0;) {
+        const struct dr_sql_columns *columns = &t->unique[i].columns;
+        if (can_be_key(t, columns) && (t->key.count == 0 || !is_target(s, t, t->key.at[0]))) {
+            t->key = *columns;
+        }
+    }
 }
 
 /* Each table is described once, so equal tables have equal pointers. Adds a new one to s->table. A
@@ -467,6 +536,11 @@ void subject_tables_describe_places(struct subject_search *s)
     }
 }
 
+static bool is_called_people(const struct dr_subject_place *p)
+{
+    return p->people != nullptr ? json_is_true(p->people) : dr_guess_contains_people(p->table);
+}
+
 void subject_tables_list_references(struct subject_search *s, subject_owning *owns)
 {
     DR_AUTO(set) struct dr_set stores = {};
@@ -475,10 +549,18 @@ void subject_tables_list_references(struct subject_search *s, subject_owning *ow
             add_named_links(s, s->site[i]);
         }
     }
-    subject_people_choose_sites(s);
+    for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
+        if (s->site[i]->table != nullptr && is_called_people(s->site[i]->place)) {
+            take_nullable_key(s, s->table[subject_table_index(s, s->site[i]->table)].table);
+        }
+    }
+    subject_people_choose_sites(s); /* such a key alone makes no table one of people */
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
         if (s->site[i]->table != nullptr) {
             add_references(s, s->site[i], s->site[i]->table, owns);
         }
+    }
+    for (size_t i = 0; i < s->table_count; i++) {
+        take_nullable_key(s, s->table[i].table);
     }
 }
