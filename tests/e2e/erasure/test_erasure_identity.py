@@ -602,7 +602,7 @@ def a_held_erasure_keeps_what_only_its_own_masks_lead_to(site):
 
 
 @case("sqlite", "postgres")
-def what_a_hold_has_left_under_a_masked_person_is_not_certified_as_absent(site):
+def what_a_hold_has_left_under_a_masked_person_is_found_by_a_repeat(site):
     for is_held in True, False:
         shop = open_shop(site)
         with editing_map(shop) as the_map:
@@ -610,7 +610,7 @@ def what_a_hold_has_left_under_a_masked_person_is_not_certified_as_absent(site):
         hold_order(shop, 3 if is_held else 1)
         erase(shop, "email=ann@x")
         shop.json("legal-hold", "release", "case")
-        assert is_verified(shop, erase(shop, "email=ann@x")) != is_held
+        assert is_verified(shop, erase(shop, "email=ann@x")) and ids(shop, "orders") == [1, 2]
         shop.replay()
         assert ids(shop, "orders") == [1, 2]
 

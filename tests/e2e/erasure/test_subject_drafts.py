@@ -641,5 +641,48 @@ def maps_on_mongodb(folder, client, url):
         {"user_id": "users.id"}, {"_id": "users.address_id"}]
 
 
+def people_of(values):
+    return next(iter(values["places"]))
+
+
+@case("sqlite")
+def rows_tell_the_people_from_a_side_table_and_an_option_overrules_them(site):
+    db, values = draft_of(site, "chat", """CREATE TABLE users (name text UNIQUE, password_hash text);
+        CREATE TABLE erased_users (user_id text NOT NULL UNIQUE);
+        CREATE TABLE devices (user_id text NOT NULL, device_id text NOT NULL, UNIQUE (user_id, device_id));
+        CREATE TABLE pilots (licence text PRIMARY KEY); CREATE TABLE counters (n int);
+        INSERT INTO users VALUES ('@ann:x', 'a'), ('@bob:x', 'b'); INSERT INTO devices VALUES ('@ann:x', 'A');""")
+    assert people_of(values) == "users" and links(values)["devices.user_id"]["to"] == "users.name", values
+    db.executescript("INSERT INTO erased_users VALUES ('@bob:x')")
+    assert people_of(draft_map(site, "sqlite:chat.db")) == "users"
+    assert people_of(draft_map(site, "sqlite:chat.db", "--people", "pilots")) == "pilots"
+    for table in "nobody", "counters":
+        assert table in run_drover("data", "subject", "map", "--url", "sqlite:chat.db", "--people", table, code=INPUT,
+                                   cwd=site.home).stderr
+
+
+@case("sqlite")
+def a_column_belongs_to_the_table_that_has_a_key_of_its_name(site):
+    _, values = draft_of(site, "press", """CREATE TABLE wp_users (ID integer PRIMARY KEY, user_email text);
+        CREATE TABLE wp_wc_customer_lookup (customer_id integer PRIMARY KEY, user_id int, email text);
+        CREATE TABLE wp_wc_order_stats (order_id integer PRIMARY KEY, customer_id int, total real);
+        INSERT INTO wp_users VALUES (1, 'ann@x.example'), (2, 'bob@x.example'), (3, 'cy@x.example');
+        INSERT INTO wp_wc_customer_lookup VALUES (1, 3, 'cy@x.example'), (2, 1, 'ann@x.example');
+        INSERT INTO wp_wc_order_stats VALUES (1, 1, 5), (2, 2, 6);""")
+    assert links(values)["wp_wc_order_stats.customer_id"]["to"] == "wp_wc_customer_lookup.customer_id", values
+    assert "small numbers" in comment_on(site.home, "wp_wc_order_stats.customer_id")
+
+
+@case("sqlite")
+def a_check_sums_up_alike_findings_and_names_each_table(site):
+    db, values = draft_of(site, "wide", "CREATE TABLE users (id int PRIMARY KEY, email text)")
+    db.executescript("".join(f"CREATE TABLE t{n} (id int PRIMARY KEY, user_id int, payload json);" for n in range(90)))
+    check = "subject", "check", "--map", save(site.home, "m.json", values)
+    short, long = (drover(site.home, *check, *words, code=FOUND) for words in ([], ["--verbose"]))
+    assert short.count("\n") < 40 and long.count("\n") > 90, short
+    assert {f"t{n}" for n in range(90)} <= set(re.findall(r"\w+", short))
+    assert len(json.loads(drover(site.home, *check, "--json", code=FOUND))["findings"]) >= 90
+
+
 if __name__ == "__main__":
     sys.exit(run_cases(Shop))

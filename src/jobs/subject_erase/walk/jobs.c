@@ -438,6 +438,12 @@ json_t *subject_jobs(struct subject_search *s, const struct subject_site *site,
             "%s: others are mentioned with similar values; give each column of the mask an "
             "entry of its own",
             site->place->where);
+    } else if (needs_keys && t != nullptr && !has_keys && site->blocked > 0) {
+        subject_fail(
+            s, DR_REFUSED,
+            "%s: open links keep some of the person's rows in %s, and others there have no "
+            "key to tell them apart; settle the links that drover subject find shows",
+            site->place->where, t->listed_name);
     } else if (needs_keys && t != nullptr && !has_keys) {
         subject_fail(s, DR_REFUSED,
                      "%s: the person's rows have no key, so they cannot be told from those "
