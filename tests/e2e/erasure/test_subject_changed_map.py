@@ -16,6 +16,7 @@ cases.clear()  # those of the imported suite
 
 ORDERS = {"owner": "orders.user_id"}
 PARCELS = {"owner": [{"link": "parcels.order_id", "to": "orders.id"}]}
+HOME = {"same_person": [{"link": "users.address_id", "to": "addresses.id"}]}
 AS_GUEST = {"mask": {"user_id": None}}
 
 
@@ -79,7 +80,7 @@ def a_parent_of_a_deleted_row_is_added_later(s):
     s.create(addresses=("street varchar(20)", "(7, 'High St'), (8, 'Low St')"),
              users=users(f", address_id int, {refers('address_id', 'addresses')}", ", 7", ", 8"))
     s.decide({"unrelated": "users.address_id"})
-    facts, _, ids = erase_twice(s, lambda: s.decide({"same_person": "users.address_id"}))
+    facts, _, ids = erase_twice(s, lambda: s.decide(HOME))
     assert facts["verified"] and ids == {"addresses": "8", "users": "2"}, (ids, facts)
 
 
