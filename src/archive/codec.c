@@ -200,3 +200,37 @@ uint64_t archive_items_decode(const uint8_t *data, uint64_t bytes, struct dr_arc
     }
     return count;
 }
+
+size_t archive_marks_bytes(const struct archive_record *frame)
+{
+    return (frame->flags & ARCHIVE_REWRITTEN) != 0 ? (size_t)(frame->count + 7) / 8 : 0;
+}
+
+void archive_marks_encode(uint8_t *to, const struct dr_archive_item *item, uint64_t count)
+{
+    memset(to, 0, (size_t)(count + 7) / 8);
+    for (uint64_t i = 0; i < count; i++) {
+        to[i / 8] |= (uint8_t)(item[i].is_erased << i % 8);
+    }
+}
+
+enum dr_code archive_frame_items(const struct archive_record *frame, const uint8_t *raw,
+                                 uint64_t from, struct archive_buffer *items, struct dr_err *err)
+{
+    const size_t mark_bytes = archive_marks_bytes(frame);
+    if (from + mark_bytes > frame->raw_bytes) {
+        return DR_CORRUPT;
+    }
+    const uint64_t bytes = frame->raw_bytes - from - mark_bytes;
+    if (archive_items_decode(raw + from, bytes, nullptr) != frame->count) {
+        return DR_CORRUPT;
+    }
+    DR_TRY(archive_reserve(items, (size_t)frame->count * sizeof(struct dr_archive_item), err));
+    struct dr_archive_item *item = (struct dr_archive_item *)(void *)items->data;
+    const uint8_t *marks = raw + from + bytes;
+    (void)archive_items_decode(raw + from, bytes, item);
+    for (uint64_t i = 0; mark_bytes > 0 && i < frame->count; i++) {
+        item[i].is_erased = (marks[i / 8] >> i % 8 & 1) != 0;
+    }
+    return DR_OK;
+}

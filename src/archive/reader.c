@@ -162,24 +162,6 @@ static struct dr_archive_item *items_of(const struct dr_archive_reader *r)
     return (struct dr_archive_item *)(void *)r->items.data;
 }
 
-static enum dr_code take_items(struct dr_archive_reader *r, const struct archive_record *record,
-                               uint64_t from, struct dr_err *err)
-{
-    const uint8_t *data = r->segment.raw.data + from;
-    const uint64_t bytes = record->raw_bytes - from;
-    if (archive_items_decode(data, bytes, nullptr) != record->count) {
-        return DR_CORRUPT;
-    }
-    DR_TRY(archive_reserve(&r->items, (size_t)record->count * sizeof(struct dr_archive_item), err));
-    struct dr_archive_item *item = items_of(r);
-    (void)archive_items_decode(data, bytes, item);
-    for (uint64_t i = 0; (record->flags & ARCHIVE_REWRITTEN) != 0 && i < record->count; i++) {
-        item[i].is_erased = item[i].key_len == strlen(ARCHIVE_ERASED_KEY) &&
-                            memcmp(item[i].key, ARCHIVE_ERASED_KEY, item[i].key_len) == 0;
-    }
-    return DR_OK;
-}
-
 /* DR_CORRUPT comes without a message. */
 static enum dr_code unpack_frame(struct dr_archive_reader *r, uint64_t n, struct dr_err *err)
 {
@@ -205,7 +187,7 @@ static enum dr_code unpack_frame(struct dr_archive_reader *r, uint64_t n, struct
     if (record.version != 1) {
         DR_TRY(take_schema(r, &record, &from, err));
     }
-    return take_items(r, &record, from, err);
+    return archive_frame_items(&record, s->raw.data, from, &r->items, err);
 }
 
 static enum dr_code apply_note(struct dr_archive_reader *r, const struct archive_entry *e,

@@ -20,9 +20,6 @@ constexpr size_t ARCHIVE_RECORD_HEADER_BYTES = 56;
 constexpr size_t ARCHIVE_BOUND_BYTES = 40; /* of that header: all but the checksums */
 constexpr int ARCHIVE_ENCRYPTED = 1;       /* a flag of a record */
 constexpr int ARCHIVE_REWRITTEN = 2;       /* a flag of a frame */
-#define ARCHIVE_ERASED_KEY                                                                         \
-    "\xFF"                                                                                         \
-    "erased" /* of an item in such a frame */
 /* what encryption adds to a record */
 constexpr size_t ARCHIVE_SEALING_BYTES = 2 * DR_CIPHER_OVERHEAD_BYTES;
 constexpr size_t ARCHIVE_OLD_HEADER_BYTES = 40; /* of a frame in format 1 */
@@ -87,6 +84,15 @@ uint64_t archive_items_bytes(const struct dr_archive_item *item, uint64_t count)
 void archive_items_encode(uint8_t *to, const struct dr_archive_item *item, uint64_t count);
 /* Returns how many items fill `data` exactly, or 0. `item` (may be NULL) gets them, borrowing. */
 uint64_t archive_items_decode(const uint8_t *data, uint64_t bytes, struct dr_archive_item *item);
+
+/* The items of a rewritten frame are followed by a bit for each, which is set if it is erased. */
+size_t archive_marks_bytes(const struct archive_record *frame);
+void archive_marks_encode(uint8_t *to, const struct dr_archive_item *item, uint64_t count);
+/* Fills `items` from an unpacked frame, in which they begin at `from`. They borrow from `raw`.
+ * DR_CORRUPT comes without a message. */
+DR_MUST enum dr_code archive_frame_items(const struct archive_record *frame, const uint8_t *raw,
+                                         uint64_t from, struct archive_buffer *items,
+                                         struct dr_err *err);
 
 /* --- segment.c: one object, read by ranges --- */
 

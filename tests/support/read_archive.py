@@ -14,7 +14,7 @@ import sys
 
 MAGIC = bytes.fromhex("F74446FE")
 FRAME, CERTAIN, PROBABLE, SEAL, MOVED, VACANCY = 1, 2, 3, 4, 6, 7
-REWRITTEN, ERASED_KEY = 2, b"\xfferased".hex()
+REWRITTEN = 2
 OUTCOMES = {CERTAIN: ("unknown", "deleted", "stayed"), PROBABLE: ("unknown", "probably deleted", "probably stayed")}
 
 xxh3 = ctypes.CDLL("libxxhash.so.0").XXH3_64bits_withSeed
@@ -56,7 +56,7 @@ def decrypt(key, label, message):
     return plain.raw
 
 
-def read_frame(payload, raw_bytes, count, has_schema):
+def read_frame(payload, raw_bytes, count, has_schema, is_rewritten):
     buffer = ctypes.create_string_buffer(raw_bytes)
     assert unzstd(buffer, raw_bytes, payload, len(payload)) == raw_bytes
     raw, at, schema, items = buffer.raw, 0, None, []
@@ -69,7 +69,9 @@ def read_frame(payload, raw_bytes, count, has_schema):
         value = None if value_bytes == 0xFFFFFFFF else raw[key_end:key_end + value_bytes]
         items.append({"key": raw[at + 8:key_end].hex(), "value": None if value is None else value.hex()})
         at = key_end + len(value or b"")
-    assert at == raw_bytes
+    assert raw_bytes - at == is_rewritten * ((count + 7) // 8)
+    for number, item in enumerate(items if is_rewritten else []):
+        item["erased"] = bool(raw[at + number // 8] >> number % 8 & 1)
     return {"schema": schema, "items": items, "outcomes": ["unknown"] * count, "note": None}
 
 
@@ -94,6 +96,7 @@ def read_segment(data, uid, step, key=None):
     at, frames = 24 + length, []
     while at < len(data):
         assert data[at:at + 4] == MAGIC
+        is_rewritten = False
         if data[at + 4] == 1:
             number, count, raw_bytes, size = struct.unpack_from("<4Q", data, at + 8)
             kind, payload, end = FRAME, data[at + 40:at + 40 + size], at + 48 + size
@@ -104,7 +107,7 @@ def read_segment(data, uid, step, key=None):
                 "<BHQQIIIIQQ", data, at + 5)
             end = at + 56 + sections + size
             payload = data[end - size:end]
-            flags &= ~REWRITTEN
+            is_rewritten, flags = bool(flags & REWRITTEN), flags & ~REWRITTEN
             assert (flags, owner) == (int(bool(key) and kind != SEAL), checksum(f"{uid}/{step}".encode()))
             assert (body, own) == (checksum(data[at + 56:end]), checksum(data[at:at + 48]))
             if flags and sections:
@@ -113,11 +116,12 @@ def read_segment(data, uid, step, key=None):
                 payload = decrypt(key, b"payload" + place + data[at:at + 40], payload)
         if kind == FRAME:
             assert number == len(frames)
-            frames.append(read_frame(payload, raw_bytes, count, data[at + 4] != 1) | {"offset": at, "end": end})
+            frame = read_frame(payload, raw_bytes, count, data[at + 4] != 1, is_rewritten)
+            frames.append(frame | {"offset": at, "end": end})
         elif kind == VACANCY and number == len(frames):
             frames.append({"items": [None] * count, "outcomes": ["unknown"] * count, "note": None})
         elif kind == MOVED:
-            moved = read_frame(payload, raw_bytes, count, True)
+            moved = read_frame(payload, raw_bytes, count, True, True)
             frames[number].update(schema=moved["schema"], items=moved["items"], offset=at, end=end)
         elif kind == SEAL:
             assert struct.unpack("<QQ", payload) == (sum(len(f["items"]) for f in frames), total)
@@ -125,7 +129,7 @@ def read_segment(data, uid, step, key=None):
             apply_note(frames[number], kind, payload)
         total, at = checksum(struct.pack("<QQ", total, own)), end
     for frame in frames:
-        frame["outcomes"] = ["erased" if item["key"] == ERASED_KEY else outcome
+        frame["outcomes"] = ["erased" if item.get("erased") else outcome
                              for item, outcome in zip(frame["items"], frame["outcomes"], strict=True)]
     return frames, total
 

@@ -21,7 +21,7 @@ from mongo_set import ReplicaSet, find_mongod
 from qdrant_standin import Qdrant
 from s3_client import s3_server, send, why_no_bucket
 from sql_database import Database, why_missing as why_no_sql
-from harness import start_command
+from harness import has_code, start_command
 from subject_maps import review
 
 TABLES = ("users", "orders", "items", "invoices", "invoice_lines", "reviews", "events", "consents", "newsletter")
@@ -220,7 +220,8 @@ class Shop(contextlib.ExitStack):
                 out, self.messages = process.communicate(timeout=600)
             finally:
                 process.kill()
-        assert process.returncode == code, f"{words}: exit {process.returncode}\n{out}{self.messages}"
+        assert has_code(process.returncode, self.messages, code), \
+            f"{words}: exit {process.returncode}\n{out}{self.messages}"
         return out
 
     def json(self, *words, **more):

@@ -219,14 +219,7 @@ static enum dr_code load_items(struct dr_archive_rewriter *w, uint64_t n,
         return DR_CORRUPT;
     }
     DR_TRY(archive_unpack(s, out, s->payload, err));
-    const size_t from = schema_bytes(s);
-    if (from > out->raw_bytes ||
-        archive_items_decode(s->raw.data + from, out->raw_bytes - from, nullptr) != out->count) {
-        return DR_CORRUPT;
-    }
-    DR_TRY(archive_reserve(&w->items, (size_t)out->count * sizeof(struct dr_archive_item), err));
-    (void)archive_items_decode(s->raw.data + from, out->raw_bytes - from, items_of(w));
-    return DR_OK;
+    return archive_frame_items(out, s->raw.data, schema_bytes(s), &w->items, err);
 }
 
 /* Puts the schema and the edited items into w->raw, and sets frame->raw_bytes. */
@@ -235,13 +228,8 @@ static enum dr_code encode_items(struct dr_archive_rewriter *w, struct archive_r
 {
     struct dr_archive_item *item = items_of(w);
     const size_t from = schema_bytes(&w->segment);
-    for (uint64_t i = 0; i < frame->count; i++) {
-        if (item[i].is_erased) {
-            item[i].key = ARCHIVE_ERASED_KEY;
-            item[i].key_len = strlen(ARCHIVE_ERASED_KEY);
-        }
-    }
-    frame->raw_bytes = from + archive_items_bytes(item, frame->count);
+    const uint64_t upto = from + archive_items_bytes(item, frame->count);
+    frame->raw_bytes = upto + archive_marks_bytes(frame);
     if (frame->raw_bytes > DR_ARCHIVE_FRAME_BYTES_MAX) {
         return dr_fail(err, DR_UNSUPPORTED, "%s: the masks make a frame too large",
                        w->segment.path);
@@ -249,6 +237,7 @@ static enum dr_code encode_items(struct dr_archive_rewriter *w, struct archive_r
     DR_TRY(archive_reserve(&w->raw, (size_t)frame->raw_bytes, err));
     memcpy(w->raw.data, w->segment.raw.data, from);
     archive_items_encode(w->raw.data + from, item, frame->count);
+    archive_marks_encode(w->raw.data + upto, item, frame->count);
     return DR_OK;
 }
 

@@ -20,8 +20,8 @@ void dr_archive_rewriter_close(struct dr_archive_rewriter *w); /* accepts NULL *
 DR_DEFINE_AUTO(rewriter, struct dr_archive_rewriter *, dr_archive_rewriter_close)
 const char *dr_archive_rewriter_context(const struct dr_archive_rewriter *w);
 
-/* Gives items other keys and values, or sets `is_erased`. An erased item loses its key, and keeps
- * the value that the editor leaves. Returns whether it has changed any. */
+/* Gives items other keys and values, and sets `is_erased` in those that stand for no row any more.
+ * Returns whether it has changed any. */
 typedef bool (*dr_archive_editor)(void *arg, struct dr_archive_item *item, uint64_t count);
 /* Each frame at most once. Durable. DR_CORRUPT if it is damaged, and DR_UNSUPPORTED in format 1. */
 DR_MUST enum dr_code dr_archive_rewrite_frame(struct dr_archive_rewriter *w, uint64_t n,

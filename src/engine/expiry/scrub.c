@@ -26,7 +26,7 @@ constexpr uint32_t KEY_VALUES_MAX = 64;
 
 struct change {
     uint64_t item;
-    bool is_erased;
+    bool is_erased, loses_key;
     const void *value;
     size_t bytes;
 };
@@ -51,15 +51,10 @@ static bool apply_changes(void *arg, struct dr_archive_item *item, uint64_t coun
     const struct scrubber *s = arg;
     for (const struct change *c = s->change; c < s->change + s->change_count; c++) {
         struct dr_archive_item *own = &item[c->item];
-        const bool is_own_key =
-            own->key_len == own->value_len && memcmp(own->key, own->value, own->key_len) == 0;
         own->is_erased = c->is_erased;
+        own->key_len = c->loses_key ? 0 : own->key_len;
         own->value = c->value;
         own->value_len = (uint32_t)c->bytes;
-        if (is_own_key) {
-            own->key = own->value;
-            own->key_len = own->value_len;
-        }
     }
     return true;
 }
@@ -94,29 +89,48 @@ static enum dr_code end_frame(struct scrubber *s, struct dr_err *err)
 
 /* ---- rows ---- */
 
-static void add_change(struct scrubber *s, uint64_t item, bool is_erased,
-                       const struct dr_str *value)
+/* In a purge with children, the first item's key describes the frame, and the others have none. */
+static bool is_of_family(const struct dr_archived_row *row)
 {
-    DR_ARRAY_GROW(s->change, s->change_count, s->change_room);
-    s->change[s->change_count++] = (struct change){
-        item, is_erased, dr_arena_memdup(s->arena, dr_str_text(value), value->len + 1), value->len};
+    return row->table->kind == DR_ARCHIVED_SQL_ROW && row->schema != nullptr &&
+           strstr(row->schema, "\"sections\":") != nullptr;
 }
 
-/* An erased SQL row keeps its width, so that whatever reads whole frames can decode it. */
-static void add_erased_row(const struct dr_archived_row *row, struct dr_str *out)
+/* A row without a key column may have its values in the item's key. */
+static void add_change(struct scrubber *s, const struct dr_archived_row *row, bool is_erased,
+                       const struct dr_str *value)
 {
-    const uint32_t room = row->table->shape.column_count + 2; /* a rowid, and a count of twins */
-    DR_AUTO(free) struct dr_value *value = dr_calloc(room, sizeof *value);
-    uint32_t count = 0;
-    if (dr_values_decode(row->item->value, row->item->value_len, value, room, &count, nullptr) !=
-        DR_OK) {
-        return;
+    const bool is_keyless =
+        row->table->kind == DR_ARCHIVED_SQL_ROW && row->table->shape.key.count == 0;
+    DR_ARRAY_GROW(s->change, s->change_count, s->change_room);
+    s->change[s->change_count++] =
+        (struct change){.item = row->position.item,
+                        .is_erased = is_erased,
+                        .loses_key = (is_erased || is_keyless) && !is_of_family(row),
+                        .value = dr_arena_memdup(s->arena, dr_str_text(value), value->len + 1),
+                        .bytes = value->len};
+}
+
+/* An erased SQL row keeps its width, so that whatever reads whole frames can decode it. In a purge
+ * with children it keeps the numbers of its key, by which a rollback knows what refers to it. */
+static void add_erased_row(struct dr_rows *rows, const struct dr_archived_row *row,
+                           struct dr_str *out)
+{
+    const struct dr_sql_shape *shape = &row->table->shape;
+    DR_AUTO(free) uint32_t *column = dr_calloc(shape->column_count + 1, sizeof *column);
+    const uint32_t key_count = is_of_family(row) ? shape->key.count : 0;
+    size_t count = 0;
+    for (uint32_t i = 0; i < shape->column_count; i++) {
+        bool is_kept = false;
+        for (uint32_t k = 0; k < key_count; k++) {
+            is_kept |= shape->key.at[k] == i && row->value[i].type == DR_V_INT;
+        }
+        if (!is_kept) {
+            ((struct dr_value *)row->value)[i] = (struct dr_value){.type = DR_V_NULL};
+            column[count++] = i;
+        }
     }
-    for (uint32_t i = 0; i < count; i++) {
-        const bool is_extra = i >= row->table->shape.column_count && value[i].type == DR_V_INT;
-        value[i] = (struct dr_value){.type = is_extra ? DR_V_INT : DR_V_NULL};
-    }
-    dr_values_encode(value, count, out);
+    dr_rows_add_changed_value(rows, column, count, out);
 }
 
 /* Judges an item by its first row. Returns whether it is to be erased. */
@@ -130,14 +144,14 @@ static enum dr_code judge_item(struct scrubber *s, struct dr_rows *rows,
     const bool is_sql = row->table->kind == DR_ARCHIVED_SQL_ROW;
     *is_erased_out &= !found.lacks_mask; /* the map wanted it kept, and this is its only copy */
     if (*is_erased_out && is_sql) {
-        add_erased_row(row, &value);
+        add_erased_row(rows, row, &value);
     } else if (found.document != nullptr) {
         dr_str_addn(&value, found.document->value, found.document->value_len);
     } else if (is_sql && found.changed_count > 0) {
         dr_rows_add_changed_value(rows, found.changed, found.changed_count, &value);
     }
     if (*is_erased_out || value.len > 0) {
-        add_change(s, row->position.item, *is_erased_out, &value);
+        add_change(s, row, *is_erased_out, &value);
     }
     return DR_OK;
 }
@@ -210,9 +224,9 @@ static bool erase_keys(void *arg, struct dr_archive_item *item, uint64_t count)
 {
     bool has_changed = false;
     for (uint64_t i = 0; i < count; i++) {
-        if (has_identifier(arg, item[i].key, item[i].key_len) ||
-            has_identifier(arg, item[i].value, item[i].value_len)) {
-            has_changed = erase_all(nullptr, &item[i], 1);
+        if (has_identifier(arg, item[i].value, item[i].value_len)) {
+            item[i].value_len = 0; /* its key is only a position */
+            item[i].is_erased = has_changed = true;
         }
     }
     return has_changed;

@@ -150,6 +150,7 @@ enum dr_code tier_change_apply(struct tier_change *c, struct tier_work *w, struc
     if (swap.added_count + swap.removed_count == 0) {
         return DR_OK;
     }
+    DR_TRY(swap.added_count > 0 && !w->is_claimed ? tier_claim(w, err) : DR_OK);
     w->has_changes = true;
     DR_TRY(dr_queue_tier_begin_swap(w->queue, &w->lock, &swap, err));
     dr_fault_point("tier.begun");

@@ -85,6 +85,7 @@ static enum dr_code save_owner(struct tier_work *w, struct dr_err *err)
     DR_AUTO(json)
     json_t *owner = json_pack("{s:s}", "installation", dr_queue_installation(w->queue));
     w->has_changes = true;
+    w->is_claimed = true;
     return save(w->io.place, owner_name, owner, err);
 }
 
@@ -178,6 +179,13 @@ enum dr_code tier_copy_record(struct tier_work *w, struct dr_err *err)
     DR_AUTO(copy) struct copy c = {w, json_array(), json_object(), json_object(), json_object()};
     DR_AUTO(tier_files) struct dr_tier_files files = {};
     DR_TRY(dr_queue_tier_files(w->queue, w->lock.place, nullptr, &files, err));
+    DR_TRY(files.count > 0 && !w->is_claimed ? tier_claim(w, err) : DR_OK); /* one of 0.6.0 */
+    w->has_changes = false;
+    if (files.count == 0 &&
+        dr_tier_place_stat(w->io.place, inherited_name, &(uint64_t){}, nullptr) == DR_NOT_FOUND) {
+        w->is_claimed = false;
+        return dr_tier_place_remove(w->io.place, (const char *[]){record_name, owner_name}, 2, err);
+    }
     for (size_t i = 0; i < files.count; i++) {
         DR_TRY(tier_go_on(w, err));
         DR_TRY(dr_queue_tier_parts(w->queue, w->lock.place, &files, files.at[i], err));
@@ -186,7 +194,6 @@ enum dr_code tier_copy_record(struct tier_work *w, struct dr_err *err)
     DR_AUTO(json)
     json_t *record = json_pack("{s:O, s:O, s:O, s:O}", "layouts", w->layouts, "columns", c.columns,
                                "operations", c.operations, "files", c.files);
-    w->has_changes = false;
     return save(w->io.place, record_name, record, err);
 }
 

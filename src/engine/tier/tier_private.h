@@ -17,6 +17,7 @@ struct tier_work {
     struct dr_tier_io io;
     json_t *layouts; /* {FOLDER: layout} */
     dr_mono_ms asked_at, locked_at;
+    bool is_claimed;  /* the place names this installation as its owner */
     bool has_changes; /* to the record, so its copy in the place is renewed */
 };
 
@@ -55,7 +56,8 @@ DR_MUST enum dr_code tier_check_owner(struct dr_queue *q, struct dr_tier_place *
                                       bool *is_claimed_out, struct dr_err *err);
 /* The same, and makes a place without an owner this installation's. */
 DR_MUST enum dr_code tier_claim(struct tier_work *w, struct dr_err *err);
-/* Leaves a copy of the record in the place, for dr_tier_adopt. */
+/* Leaves a copy of the record in the place, for dr_tier_adopt. A place without files is given up.
+ */
 DR_MUST enum dr_code tier_copy_record(struct tier_work *w, struct dr_err *err);
 
 /* ---- change.c: files that replace others ---- */

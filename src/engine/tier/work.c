@@ -125,7 +125,7 @@ static enum dr_code run_locked(struct tier_work *w, tier_task task, void *arg, s
     if (!w->is_repair) {
         DR_TRY(tier_check_presence(w->queue, w->io.place, err));
     }
-    DR_TRY(w->is_adoption ? DR_OK : tier_claim(w, err));
+    DR_TRY(w->is_adoption ? DR_OK : tier_check_owner(w->queue, w->io.place, &w->is_claimed, err));
     DR_TRY(tier_remove_leftovers(w, err));
     DR_TRY(dr_queue_tier_layouts(w->queue, w->lock.place, &w->layouts, err));
     DR_TRY(task == nullptr ? DR_OK : task(w, arg, err));

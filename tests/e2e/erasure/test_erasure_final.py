@@ -211,7 +211,7 @@ def older_archives_do_not_bring_the_person_back(site):
         assert MARK not in shop.vault.run("archive", "export", name, "--format", "jsonl").stdout
     for path in (), (shop.vault.data,):
         found = shop.json("archive", "find", *path, "--table", "items", "--key", 1)
-        assert found["found"] == [] and gap_codes(found) == {"erased"}
+        assert found["found"] == [] and not gap_codes(found)  # no longer even in its bytes
 
     # A restore leaves her out, and so does its plan.
     job = shop.vault.folder / "job.json"

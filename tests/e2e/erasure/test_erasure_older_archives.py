@@ -118,7 +118,7 @@ def an_archive_in_a_bucket_is_rewritten(site):
     machine.drover("subject", "review", "--map", the_map)
     erasure = machine.drover("subject", "erase", "--map", the_map, f"email={ANN}", "--yes")["id"]
     path = machine.drover("archive", "verify", older)["path"]
-    stranger = Vault(DROVER, site.folder / "stranger", has_key=False, **machine.variables)  # it knows of no erasure
+    stranger = Vault(DROVER, site.folder / "stranger", has_key=False, **site.aws)  # it knows of no erasure
     assert MARK in stranger.run("archive", "show", path).stdout
     machine.drover("subject", "finalize", erasure, "--yes")
     machine.drover("archive", "verify", older)

@@ -9,7 +9,7 @@ import sys
 import paths  # noqa: F401
 from erasure_shop import Shop, later, open_site
 from harness import (BLOCKED, INPUT, KILLED, NOT_FOUND, REFUSED, UNHEALTHY, USAGE, ask, ask_json, case,
-                     run_cases, serving)
+                     run_cases, same, serving)
 
 ANN, BOB = "ann@example.com", "bob@example.com"
 SQL = f"""
@@ -66,37 +66,37 @@ def ends_with_the_next_step(run, op):
 
 
 @case("sqlite")
-def the_last_line_tells_and_only_the_option_changes_the_exit_code(site):
-    for options, code in ((), 0), (("--require-verified",), UNHEALTHY):
-        words = "subject", "erase", f"email={ANN}", "--yes", *options
-        for more in (), ("--quiet",), ("--irreversible",), ("--report", f"{site.folder}-report.json"):
-            run = Leaky(site).vault.run(*words, *more, code=code)
-            assert ends_with_the_next_step(run, 1) and not run.stdout, run
+def the_last_line_tells_and_the_exit_code_is_13(site):
+    code = UNHEALTHY
+    words = "subject", "erase", f"email={ANN}", "--yes"
+    for more in (), ("--quiet",), ("--irreversible",), ("--report", f"{site.folder}-report.json"):
+        run = Leaky(site).vault.run(*words, *more, code=code)
+        assert ends_with_the_next_step(run, 1) and not run.stdout, run
 
-        shop = Leaky(site)
-        shop.vault.run(*words, fault="subject.certified=kill", code=KILLED)
-        assert ends_with_the_next_step(shop.vault.run("run", 1, code=code), 1)
-        shop.json("subject", "finalize", 1, "--yes")
-        assert ends_with_the_next_step(shop.vault.run("run", 1, code=code), 1)
-        shop.json("subject", "settle", 1, "--note", "seen")
-        shop.json("run", 1)
+    shop = Leaky(site)
+    shop.vault.run(*words, fault="subject.certified=kill", code=KILLED)
+    assert ends_with_the_next_step(shop.vault.run("run", 1, code=code), 1)
+    shop.json("subject", "finalize", 1, "--yes")
+    assert ends_with_the_next_step(shop.vault.run("run", 1, code=code), 1)
+    shop.json("subject", "settle", 1, "--note", "seen")
+    same(shop.vault.run("run", 1).returncode, 0)
 
-        shop = Leaky(site)
-        with serving("--data", shop.vault.data) as daemon:
-            for command in words, ("run", 1):
-                assert ends_with_the_next_step(shop.vault.run("--server", daemon.url, *command, code=code), 1)
+    shop = Leaky(site)
+    with serving("--data", shop.vault.data) as daemon:
+        for command in words, ("run", 1):
+            assert ends_with_the_next_step(shop.vault.run("--server", daemon.url, *command, code=code), 1)
 
 
 @case("sqlite")
-def a_job_and_a_replay_can_require_it_too(site):
+def a_job_and_a_replay_exit_with_13_too(site):
     shop = Leaky(site)
     assert shop.request("email=eve@example.com", "--require-verified")[1]
     job = shop.vault.folder / "job.json"
-    job.write_text(json.dumps({"kind": "subject.erase", "people": {"email": ANN}, "require_verified": True}))
+    job.write_text(json.dumps({"kind": "subject.erase", "people": {"email": ANN}}))
     shop.json("run", job, "--yes", code=UNHEALTHY)
-    for options, code in ((), 0), (("--require-verified",), UNHEALTHY):
+    for options in (), ("--require-verified",):
         shop.db.sql(f"INSERT INTO users VALUES (1, '{ANN}')")
-        assert shop.replay(*options, code=code)["verdict"]["verified"] is False
+        assert shop.replay(*options, code=UNHEALTHY)["verdict"]["verified"] is False
 
 
 @case("sqlite")

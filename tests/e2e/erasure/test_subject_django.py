@@ -239,7 +239,7 @@ class App:
                          code=(0, REFUSED))
         if run.returncode == REFUSED:
             self.assert_is(self.before, run.stderr)
-        return run.returncode == 0, run.stderr
+        return run.returncode != REFUSED, run.stderr
 
     def certificate(self):
         return json.loads(pathlib.Path(self.site.data, "certificates/op-1.json").read_text())

@@ -95,7 +95,6 @@ def take_listed(find_keys, values=None, is_counted=True):
 class Job:
     is_exactly_once = False  # typing it again while it is unfinished is refused
     can_be_restored = True
-    requires_verified = False
 
     def prepare(self, terminal, dialect):
         """Writes the files that the command needs."""
@@ -328,7 +327,6 @@ class Erasure(Job):
     """Erases one person, who is named by an address, and perhaps by an id too."""
     person: int
     has_id: bool
-    requires_verified: bool = False
     undecided: frozenset = frozenset()
     selection = None
     is_request = True  # as opposed to a replay
@@ -343,8 +341,7 @@ class Erasure(Job):
 
     def words(self):
         identities = [f"email={self.email()}", *[f"person_id={self.person}"] * self.has_id]
-        options = ["--require-verified"] * self.requires_verified
-        return "subject", "erase", *identities, *options, *SAME_PERSON, *SMALL_BATCHES, "--yes"
+        return "subject", "erase", *identities, *SAME_PERSON, *SMALL_BATCHES, "--yes"
 
     def is_twin_of(self, other):
         return isinstance(other, Erasure) and self.person in [each.person for each in other.subjects({})]
@@ -491,7 +488,7 @@ FILES = [File("reprice.sql", (RAISE_PRICES, Purge(even("orders")))),
               check="SELECT status, sum(price) FROM orders GROUP BY status;\n"),
          File("rank.sql", (Ranking(OPEN), Purge(even("orders"))))]
 ERASURES = [Erasure(1, True), Erasure(1, False), Erasure(2, False), Erasure(3, True),
-            Erasure(1, True, requires_verified=True)]
+            Erasure(1, True)]
 HOLDS = [hold_rows("orders", "person_id = 1", lambda row, rows: row["person_id"] == 1),
          hold_rows("orders", "person_id IN (SELECT id FROM people WHERE team = 1)",
                    lambda row, rows: is_in_team(row["person_id"], rows)),

@@ -137,8 +137,7 @@ def name_of_job(history, job):
 
 
 def code_when_done(operation):
-    is_required = operation.job and operation.job.requires_verified
-    return UNHEALTHY if is_required and operation.is_verified is False else DONE
+    return UNHEALTHY if operation.is_verified is False else DONE
 
 
 def run_job(history, job, way):

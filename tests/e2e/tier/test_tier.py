@@ -82,8 +82,8 @@ class Events(Site):
         links = {self.url: [{"owner": f"{child}.event_id"}] if child else []}
         path.write_text(json.dumps({"version": 3, "identities": ["email"], "links": links, "places": places}))
         review(self.data, path)
-        erasure = self.json("subject", "erase", "email=ann@example.org", "--map", path, "--yes", **how)
-        return self.certificate(erasure["id"])
+        run = self.run("subject", "erase", "email=ann@example.org", "--map", path, "--yes", "--json", **how)
+        return run.stdout and self.certificate(json.loads(run.stdout)["id"])
 
     def certificate(self, number):
         return json.loads(pathlib.Path(f"{self.data}/certificates/op-{number}.json").read_text())
@@ -335,15 +335,14 @@ def an_erasure_waits_for_a_hold_on_rows_that_are_only_in_the_tier(site):
 
 
 @case("sqlite")
-def children_leave_with_a_person_unless_their_table_was_renamed(site):
+def children_leave_with_a_person_after_their_table_was_renamed(site):
     site.add_notes()
     site.move("--with-children")
     site.sql("ALTER TABLE notes RENAME TO remarks;")
-    same(len(site.erase_ann("remarks")["tier_files"]), len(site.files("notes")))
-    site.run("rollback", 2, "--yes")
-    site.sql("ALTER TABLE remarks RENAME TO notes;")
-    site.sql("DELETE FROM notes; DELETE FROM events WHERE email = 'ann@example.org';")  # the account is closed
-    erasure = site.erase_ann("notes")
+    site.erase_ann("remarks", code=REFUSED)  # two columns do not tell which table it is
+    site.run("tier", "--table", "notes", "--rename-to", "remarks")
+    site.sql("DELETE FROM remarks; DELETE FROM events WHERE email = 'ann@example.org';")  # the account is closed
+    erasure = site.erase_ann("remarks")
     assert erasure["verified"], erasure
     site.run("subject", "finalize", erasure["operation"], "--yes")
     site.check(without=ANNS)
@@ -370,8 +369,9 @@ def without_the_archive_the_certificate_names_the_files(site):
 
 
 @case("sqlite")
-def an_imported_archive_does_not_hide_its_tier(site):
+def an_imported_archive_does_not_hide_a_tier_that_cannot_be_adopted(site):
     site.move()
+    shutil.rmtree(site.place / "_drover")  # as version 0.6.0 has left it
     lost = f"{site.data}-lost"
     os.rename(site.data, lost)
     site.run("archive", "import", f"{lost}/archive", "--yes")

@@ -38,17 +38,17 @@ static const char *doubt_of(const struct subject_findings *f)
          "seem to be somebody else's now."},
         {f->left_parents,
          "NOT VERIFIED. Rows stay that look personal, and that were tied only to the person's "
-         "rows. Roll back, add their tables to the map or to \"not_personal\", and erase again."},
+         "rows. Add their tables to the map or to \"not_personal\", and erase again."},
         {f->left_copies,
          "NOT VERIFIED. The other copy of a resharded collection still has the person's points. "
          "Finish the reshard or roll it back, or delete that copy if the reshard was stopped, and "
          "erase again."},
         {f->unreviewed,
-         "NOT VERIFIED. The map, or columns that touch the person, changed after the review. Roll "
-         "back, correct the map or list them under \"not_personal\", run drover subject review, "
+         "NOT VERIFIED. The map, or columns that touch the person, changed after the review. "
+         "Correct the map or list them under \"not_personal\", run drover subject review, "
          "and erase again."},
         {f->repeated,
-         "NOT VERIFIED. Other columns repeat values that were masked. Roll back, mask them too or "
+         "NOT VERIFIED. Other columns repeat values that were masked. Mask them too or "
          "list them under \"not_personal\", and erase again."},
         {f->tier_files, DR_TIER_DOUBT},
         {f->stray_columns,
