@@ -172,6 +172,7 @@ enum dr_code search_find_candidates(const struct search_index *x, const json_t *
     json_t *found = search_json(s, "[]");
     const size_t kept = json_array_size(s->kept);
     DR_JSON_EACH (group, groups) {
+        p.needs_all |= dr_json_get_flag(group, "needs_all");
         DR_JSON_EACH (path, json_object_get(group, "fields")) {
             add_field(x, dr_or_empty(json_string_value(path)), dr_json_at(group, "values"), &p);
             search_forget(s, kept);

@@ -15,7 +15,8 @@
  * {"field", "values": [TEXT], "ignores_case"}. */
 #define DR_OPENSEARCH_EQUALS "drover_equals"
 /* The whole query of its second search, for candidates.c:
- * {"groups": [{"fields": [PATH], "values": {TEXT: a part of it, or null for an id} or null}]}. */
+ * {"groups": [{"fields": [PATH], "values": {TEXT: a part of it, or null for an id} or null,
+ * "needs_all": whether all documents are to be read anyway}]}. */
 #define DR_OPENSEARCH_CONTAINS "drover_contains"
 
 /* The loss that leaves nothing to archive. */

@@ -43,7 +43,7 @@ static void add_unmapped(json_t *columns, const char *path, const json_t *value)
 static void add_to_group(const struct search_index *x, json_t *groups, const char *name)
 {
     struct search_store *s = x->store;
-    bool has_unmapped = false;
+    bool has_unmapped = false, has_unindexed = false;
     (void)json_object_update_missing(
         groups, search_json(s,
                             "{%s: {'database': %s, 'name': %s, 'rows': 0, 'bytes': 0, 'key': "
@@ -55,11 +55,15 @@ static void add_to_group(const struct search_index *x, json_t *groups, const cha
         has_unmapped |=
             dr_json_get_flag(field, "hides") || search_has_type(field, "flattened flat_object");
         if (!dr_json_get_flag(field, "is_derived") && !search_has_type(field, SEARCH_OBJECTS)) {
+            has_unindexed |= dr_json_at(field, "ignore_above") != nullptr;
             add_column(columns, path, field, "other");
         } else if (search_has_type(field, "flattened flat_object") &&
                    !search_is_in_source(x, path)) {
             add_column(columns, path, field, "text"); /* no sample shows its members */
         }
+    }
+    if (has_unmapped || has_unindexed) {
+        (void)json_object_set(group, "is_sampled", json_true());
     }
     const int64_t size = has_unmapped ? DR_OUTLINE_SAMPLE_ROWS : 0;
     if (search_find(x, search_json(s, "{'size': %d, 'track_total_hits': true}", size),

@@ -400,7 +400,10 @@ static enum dr_code examine_person(struct dr_queue *q, struct addition *a, struc
     if (json_array_size(people) != 1) {
         return dr_fail(err, DR_INPUT, "a hold names one person; give each identity once");
     }
-    DR_TRY(dr_subject_service()->find(q, map, people, DR_SUBJECT_HOLDS, &found, err));
+    /* The person's address may have changed since the hold was added. */
+    DR_AUTO(json) json_t *decided = json_pack("{s:[s]}", "accept", "partial-match");
+    const json_t *request = a->is_extension ? decided : a->request;
+    DR_TRY(dr_subject_service()->find(q, map, people, request, DR_SUBJECT_HOLDS, &found, err));
     a->is_person_missing = dr_json_get_integer(found, "found") != 1;
     if (a->is_person_missing) {
         return dr_fail(err, DR_NOT_FOUND, "the map does not find this person, so nothing is held");

@@ -9,6 +9,7 @@
 #include "engine/queue/queue.h"
 #include "jobs/subject_erase/convert/convert.h"
 #include "jobs/subject_erase/kind_private.h"
+#include "jobs/subject_erase/walk/contradictions.h"
 
 constexpr int TELLING_DIGITS_MIN = 6;
 
@@ -203,7 +204,8 @@ const struct dr_kind dr_subject_erase_kind = {
 /* ---- for the commands that only look ---- */
 
 static enum dr_code find(struct dr_queue *q, const struct dr_subject_map *map, const json_t *people,
-                         enum dr_subject_detail detail, json_t **out, struct dr_err *err)
+                         const json_t *request, enum dr_subject_detail detail, json_t **out,
+                         struct dr_err *err)
 {
     struct subject_search s = {.map = map,
                                .people = people,
@@ -215,6 +217,7 @@ static enum dr_code find(struct dr_queue *q, const struct dr_subject_map *map, c
     subject_archives_search(&s, q, &archives);
     subject_archives_fini(&s, &archives);
     subject_tables_close(&s);
+    subject_guard_people(&s, request);
     json_t *holds = detail == DR_SUBJECT_HOLDS ? subject_holds(&s) : nullptr;
     *out = subject_ok(&s) ? subject_search_json(&s) : nullptr;
     (void)json_object_set_new(*out, "holds", holds);

@@ -195,6 +195,7 @@ static void add_certificate(struct dr_plan *p, struct subject_erasure *e, size_t
                                 (json_int_t)e->doubted, "not_found_again", e->not_found_again)
                     : json_incref(e->job));
     dr_json_put(&command, "searches", json_integer((json_int_t)searches));
+    dr_json_put(&command, "sources", subject_list_sources(s));
     dr_json_put(&command, "left_parents", json_incref(s->left_parents));
     dr_json_put(&command, "left_copies", json_incref(s->left_copies));
     dr_json_put(&command, "not_searched", json_incref(s->unsearched));

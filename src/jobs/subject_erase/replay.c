@@ -2,6 +2,7 @@
 /* Prepares a replay: walks through every place of the map, and takes the values whose hashes are on
  * record as the people and identifiers of the job. Only reads. Runs on the planning thread. */
 #include <string.h>
+#include <strings.h>
 
 #include "base/url.h"
 #include "data/warning.h"
@@ -9,6 +10,7 @@
 #include "engine/privacy/erasure/recall.h"
 #include "engine/queue/erasures.h"
 #include "jobs/subject_erase/kind_private.h"
+#include "sql/table/outline.h"
 
 struct walk {
     struct subject_search *search; /* for nobody: it gives the sites and their tables */
@@ -21,7 +23,65 @@ struct walk {
     bool *is_read;          /* for each of its columns */
 };
 
+/* The usual names for the time of an item's creation, the most telling first. */
+static const char *const creation_fields[] = {
+    "created_at",    "createdAt",     "created_on",        "createdOn",     "created",
+    "inserted_at",   "date_joined",   "joined_at",         "joinedAt",      "user_registered",
+    "registered_at", "registeredAt",  "registered",        "signed_up_at",  "signup_date",
+    "creation_date", "creation_time", "date_created",      "dateCreated",   "created_date",
+    "create_date",   "create_time",   "created_time",      "subscribed_at", "subscribedAt",
+    "registered_on", "joined",        "registration_date", nullptr};
+
+/* Whether the key is a value that the person has chosen, such as their address or login. */
+static bool has_chosen_key(const struct subject_site *site)
+{
+    for (uint32_t i = 0; site->root == site && i < site->place->lookup_count; i++) {
+        const struct dr_subject_lookup *l = &site->place->lookup[i];
+        if (l->term[0].field != nullptr && subject_compares_key(site, l) &&
+            !dr_outline_has_word(l->term[0].piece[0].text, "id uid uuid")) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- SQL ---- */
+
+/* Without AUTOINCREMENT, SQLite gives the key of the newest row out again once that is deleted. */
+static enum dr_code check_key_lasts(const struct subject_site *site, bool *lasts_out,
+                                    struct dr_err *err)
+{
+    const struct dr_sql_table *t = site->table;
+    const struct dr_sql_column *key = t->key.count == 1 ? &t->column[t->key.at[0]] : nullptr;
+    if (site->action != DR_SUBJECT_DELETE) {
+        *lasts_out = true;
+        return DR_OK;
+    }
+    if (key == nullptr || t->dialect != DR_SQL_SQLITE ||
+        !(key->is_rowid || strcasecmp(key->type, "INTEGER") == 0)) {
+        *lasts_out = key != nullptr && (key->logical != DR_LOGICAL_TEXT || !has_chosen_key(site));
+        return DR_OK;
+    }
+    const struct dr_value name = {.type = DR_V_TEXT, .data = t->name, .len = strlen(t->name)};
+    return dr_sqldb_value(site->db,
+                          "SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = ? COLLATE "
+                          "NOCASE AND sql LIKE '%AUTOINCREMENT%'",
+                          &name, 1, nullptr, &(struct dr_value){}, lasts_out, err);
+}
+
+/* Has the walk read the columns with the time of a row's creation. */
+static void choose_creation_columns(struct walk *w)
+{
+    const struct dr_sql_table *t = w->site->table;
+    for (const char *const *name = creation_fields; *name != nullptr; name++) {
+        for (uint32_t i = 0; !t->has_unreadable_column && i < t->column_count; i++) {
+            if (strcasecmp(t->column[i].name, *name) == 0 && !t->column[i].is_stamped) {
+                w->is_read[i] = true;
+                erasure_names_add(w->search->arena, &w->place.created, t->column[i].name);
+            }
+        }
+    }
+}
 
 static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t count,
                              struct dr_err *err)
@@ -70,6 +130,8 @@ static enum dr_code walk_table(struct walk *w, struct dr_err *err)
     w->value = dr_arena_array(w->search->arena, t->column_count, sizeof *w->value);
     w->is_read = dr_arena_array(w->search->arena, t->column_count, sizeof *w->is_read);
     memset(w->is_read, 0, t->column_count * sizeof *w->is_read);
+    choose_creation_columns(w);
+    DR_TRY(check_key_lasts(w->site, &w->place.is_key_lasting, err));
     add_select(w, &sql);
     return dr_sqldb_query(w->site->db, sql.data, nullptr, 0, take_row, w, err);
 }
@@ -111,6 +173,24 @@ static enum dr_code take_batch(void *arg, const struct dr_batch *batch, struct d
     return rc;
 }
 
+/* A date is wrapped in Extended JSON, and an ObjectId begins with the time of its creation. */
+static void choose_creation_fields(struct walk *w)
+{
+    struct dr_arena *arena = w->search->arena;
+    const struct dr_store_subject *traits = w->site->place->traits;
+    for (const char *const *name = creation_fields; *name != nullptr; name++) {
+        if (traits->fields_member != nullptr) {
+            erasure_names_add(arena, &w->place.created,
+                              dr_arena_printf(arena, "%s.%s", traits->fields_member, *name));
+        } else {
+            erasure_names_add(arena, &w->place.created, *name);
+            erasure_names_add(arena, &w->place.created, dr_arena_printf(arena, "%s.$date", *name));
+        }
+    }
+    erasure_names_add(arena, &w->place.created,
+                      dr_arena_printf(arena, "%s.$oid", traits->key_field));
+}
+
 static enum dr_code walk_items(struct walk *w, struct dr_err *err)
 {
     const struct dr_subject_place *p = w->site->place;
@@ -119,6 +199,8 @@ static enum dr_code walk_items(struct walk *w, struct dr_err *err)
     const struct dr_subject_scan scan = {p->database, p->table, .folders = folders};
     if (p->traits->key_field != nullptr) {
         erasure_names_add(w->search->arena, &w->place.key, p->traits->key_field);
+        choose_creation_fields(w);
+        w->place.is_key_lasting = p->action != DR_SUBJECT_DELETE || !has_chosen_key(w->site);
     }
     w->table = (struct dr_archived_table){
         .kind = DR_ARCHIVED_KEY, .engine = "", .shape = {.column_count = 1, .column = &name}};
@@ -153,8 +235,8 @@ static bool is_masked_already(const struct walk *w, const struct subject_site *r
 static void walk_site(struct walk *w, const struct subject_site *site, struct erasure_place *all)
 {
     struct subject_search *s = w->search;
-    w->place =
-        (struct dr_recall_place){.starts_at_identity = subject_site_starts_at_identity(site)};
+    w->place = (struct dr_recall_place){.starts_at_identity = subject_site_starts_at_identity(site),
+                                        .is_person = site->is_person};
     const bool was_held = dr_erasure_count_at(w->rest, site->name, "held") > 0;
     if (was_held && site->root != site) {
         subject_put(s, w->known, dr_arena_printf(s->arena, "%s.*", site->root->name), json_array());
@@ -241,6 +323,14 @@ static void walk_all(struct walk *w, struct dr_request *r)
     }
     DR_AUTO(json) json_t *result = dr_recall_result(w->recall);
     const json_int_t spared = dr_json_get_integer(result, "spared");
+    const char *doubted = dr_json_get_text(result, "doubted");
+    if (doubted != nullptr && json_object_get(r->json, "since") == nullptr) {
+        subject_fail(s, DR_REFUSED,
+                     "%s has an item with the identifier of an erased person, and nothing shows "
+                     "whether it is from a backup or they have signed up again; give ‹since› the "
+                     "time of the backup",
+                     doubted);
+    }
     if (subject_have(s, result != nullptr)) {
         take_found(s, r->details, json_object_get(result, "found"));
         subject_put(s, r->json, "people_count",

@@ -233,3 +233,32 @@ void sql_table_look_for_hidden_triggers(struct sql_reading *r)
         t->has_hidden_triggers = !grants.has_trigger && grants.may_change;
     }
 }
+
+/* ---- tables ---- */
+
+enum dr_code dr_sql_table_sees_all(struct dr_sqldb *db, const char *database, bool *sees_out,
+                                   struct dr_err *err)
+{
+    *sees_out = dr_sqldb_info(db)->dialect != DR_SQL_MARIADB;
+    if (*sees_out) {
+        return DR_OK;
+    }
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, nullptr, err);
+    const struct dr_sql_rows lines = dr_sql_query(&x, "SHOW GRANTS");
+    const struct dr_sql_table any = {.schema = database, .listed_name = ""};
+    bool is_granted = false, is_revoked = false;
+    for (size_t i = 0; i < lines.count; i++) {
+        const char *line = dr_sql_cell(&lines, i, 0);
+        const char *on = strstr(line, " ON ");
+        if (on == nullptr || !covers_table(&x, on + strlen(" ON "), &any)) {
+            continue;
+        }
+        const char *list = dr_sql_format(&x, "%.*s,", (int)(on - line), line);
+        if (strstr(list, " ALL PRIVILEGES,") != nullptr || strstr(list, " SELECT,") != nullptr) {
+            is_granted = true;
+            is_revoked |= dr_starts_with(line, "REVOKE");
+        }
+    }
+    *sees_out = is_granted && !is_revoked;
+    return x.rc;
+}

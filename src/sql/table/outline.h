@@ -14,7 +14,8 @@
  * "is_unique".
  * Views and partitions are left out, but unless `is_measured`, a materialized view is a table with
  * "is_view", and with "is_unfilled" if it cannot be read yet. A MongoDB
- * collection's columns are the dotted paths in its first and last documents. Redis is read only
+ * collection's columns are the dotted paths in its first and last documents. A table has
+ * "is_sampled" if its documents may have values that no listed column leads to. Redis is read only
  * if `is_measured`. Its tables are prefixes of keys with "rows", and with how many keys were
  * "asked" for their expiry and are "lasting". */
 #pragma once

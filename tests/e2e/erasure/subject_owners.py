@@ -100,7 +100,7 @@ def an_id_that_was_given_out_again_is_not_erased_again(s):
     s.sql("""CREATE TABLE tenants (id int PRIMARY KEY, email text);
         INSERT INTO tenants VALUES (1, 'a@t'), (2, 'b@t');""")
     s.write_map("\n  tenants: {store: db, find: [{id: id}, {email: email}]}")
-    assert len(s.find("id=2", "email=former@t")["warnings"]) == 1
+    s.subject("find", "id=2", "email=former@t", code=REFUSED)
     s.subject("erase", "id=1", "email=a@t", "--yes", code=KILLED, fault="subject.looks_again=kill")
     s.sql("INSERT INTO tenants VALUES (1, 'new@t');")
     s.drover("run", "1")
@@ -154,7 +154,8 @@ def an_address_in_a_child_table_leads_to_the_account_and_back(s):
       flyers: {store: db, find: {email: email}}""")
     assert s.erase_and_undo(["email=a@l"], {"logins": "2 3", "aliases": "3 4", "flyers": "2"})["verified"]
     assert s.counts("id=1") == s.counts("id=1", "email=a@work") == s.counts("email=a@l")
-    assert [len(s.find("id=1", f"email={email}")["warnings"]) for email in ("a@work", "gus@l")] == [0, 1]
+    assert s.find("id=1", "email=a@work")["warnings"] == []
+    s.subject("find", "id=1", "email=gus@l", code=REFUSED)
     assert "flyers" not in s.counts("id=2")
     for words in ["email=both@l"], ["id=2", "email=a@l"]:
         s.subject("erase", *words, "--yes", code=REFUSED)
@@ -359,7 +360,7 @@ def two_places_find_each_other_by_an_address_alone(s):
     s.subject("erase", "email=c@home", "--yes", code=REFUSED)
     s.subject("erase", "email=a@work", "--yes")
     s.sql(ann)
-    assert is_verified(s, "replay")
+    assert is_verified(s, "replay", "--since", "2020-01-01")
     assert s.rows("ace_mails", columns="id") == ["3"] and s.rows("aces", columns="id") == ["2", "3"]
 
 

@@ -205,7 +205,8 @@ def a_table_of_the_map_that_the_login_no_longer_sees_is_not_searched(s):
         GRANT ALL ON annex.* TO {login};""")
     s.write_map("\n  users: {store: db, database: annex, find: {id: id}}")
     facts = erase_around(s, "id=1", lambda: s.admin(f"REVOKE ALL ON annex.* FROM {login};"))
-    assert ([row["table"] for row in facts["not_searched"]], facts["verified"]) == (["annex.users"], False), facts
+    assert ([row["table"] for row in facts["not_searched"]], facts["verified"]) == (
+        ["annex.*", "annex.users"], False), facts
 
 
 @case("sqlite", long=ALL)

@@ -366,7 +366,7 @@ def redis_keys_stay_away_and_are_replayed(site):
         assert shop.json("rollback", old, "--yes")["items"]["left_out"] == 1
         assert sorted(redis.client.keys()) == others
         redis.many(("SET", key, MARK) for key in hers)  # only this store is restored
-        shop.replay()
+        shop.replay("--since", "2020-01-01")
         assert sorted(redis.client.keys()) == others and not shop.vault.leaks()
 
 
@@ -502,7 +502,7 @@ def a_restored_person_of_a_list_is_no_longer_erased(site):
     assert ids(shop, "items") == [4, 5]
     shutil.copy(backup, shop.db.folder)
     bobs = {row for row in shop.contents() if MARK not in row}
-    shop.replay()
+    shop.replay("--since", "2020-01-01")
     assert not shop.marked() and bobs <= set(shop.contents())
 
 

@@ -310,7 +310,7 @@ def a_replay_spares_and_names_a_row_with_another_key_or_address(site):
     erase(shop, "email=bob@x", "email=cy@x", "email=ann@x")
     shutil.copy(backup, shop.db.folder)
     shop.db.sql("UPDATE users SET id = 7 WHERE id = 2; UPDATE users SET email = 'old@x' WHERE id = 3;")
-    run = shop.vault.run("subject", "replay", "--map", shop.map, "--yes")
+    run = shop.vault.run("subject", "replay", "--map", shop.map, "--since", "2020-01-01", "--yes")
     assert ids(shop, "users") == [3, 7] and "users 3; users 7" in run.stdout + run.stderr
 
 
@@ -733,7 +733,8 @@ def the_first_erasure_does_not_bring_back_whom_the_second_has_made_final(site):
 def a_repeated_id_spares_its_next_owner_but_not_the_person(site):
     shop = open_shop(site)
     erase(shop, "id=3")
-    for again in lambda: shop.replay()["id"], lambda: erase(shop, "id=3", "--accept", "reused-id"):
+    for again in (lambda: shop.replay("--since", "2020-01-01")["id"],
+                  lambda: erase(shop, "id=3", "--accept", "reused-id")):
         shop.db.sql("INSERT INTO users VALUES (3, 'ann@x');")
         assert shop.certificate(again())["people"] == 1
     shop.db.sql(DAN)

@@ -72,7 +72,7 @@ def a_command_is_told_at_the_end_and_again_after_a_kill(site):
     assert len(set(shop.calls.read_text().splitlines())) == 1
     assert not list(shop.vault.data.glob("archive/*")) and not shop.vault.leaks()
     shop.db.sql("DROP TABLE users; DROP TABLE notes;" + SQL)
-    shop.finalize(shop.replay()["id"])
+    shop.finalize(shop.replay("--since", "2020-01-01")["id"])
     assert len(shop.told()) == 2
 
 

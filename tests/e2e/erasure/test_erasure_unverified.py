@@ -96,7 +96,7 @@ def a_job_and_a_replay_can_require_it_too(site):
     shop.json("run", job, "--yes", code=UNHEALTHY)
     for options, code in ((), 0), (("--require-verified",), UNHEALTHY):
         shop.db.sql(f"INSERT INTO users VALUES (1, '{ANN}')")
-        assert shop.replay(*options, code=code)["verdict"]["verified"] is False
+        assert shop.replay("--since", "2020-01-01", *options, code=code)["verdict"]["verified"] is False
 
 
 @case("sqlite")
@@ -213,7 +213,8 @@ def a_verified_replay_settles_it(site):
     shop = Leaky(site)
     shop.json("subject", "finalize", shop.erase(who=ANN), "--yes")
     shop.map_newsletter()
-    assert shop.replay("--require-verified")["verdict"]["verified"] and shop.unsettled() == []
+    assert shop.replay("--since", "2020-01-01", "--require-verified")["verdict"]["verified"]
+    assert shop.unsettled() == []
 
 
 @case("sqlite")

@@ -11,14 +11,15 @@ import re
 import stat
 import sys
 import tempfile
+import time
 
 import paths  # noqa: F401
-from mongo_bson import Bin
+from mongo_bson import Bin, Oid
 from redis_site import wait_until
 from s3_client import send
 from secrecy import spellings, unpacked
 from shop import MAP, Shop, email, mark, why_missing
-from harness import BLOCKED, DROVER, INPUT, IS_LONG, KILLED, REFUSED, choose, run_each, skip_suite_if
+from harness import BLOCKED, DROVER, INPUT, IS_LONG, KILLED, REFUSED, UNHEALTHY, choose, run_each, skip_suite_if
 
 PAUSED = 8
 cases = []
@@ -27,6 +28,13 @@ case = cases.append
 
 def erase(n):
     return "subject", "erase", f"email={email(n)}", "--yes"
+
+
+def run_to_the_end(shop, *words):
+    """For an erasure that need not be verified."""
+    with shop.start(*words, "--yes") as process:
+        said = process.communicate(timeout=600)
+    assert process.returncode in (0, UNHEALTHY), said
 
 
 def about(lines, *customers):
@@ -94,7 +102,7 @@ def erase_despite_trouble(shop):
 
     # The application writes to stores that are already done.
     shop.redis("SET", "session:4:late", mark(4))
-    shop.documents.insert("shop", "carts", [{"_id": "late", "owner": {"id": 4, "name": mark(4)}}])
+    send("PUT", "/uploads/users/4/late", mark(4).encode())
     shop.run("run", "1", code=KILLED, fault="subject.certified=kill")
     return said + shop.run("run", "1") + shop.messages + (shop.folder / "log").read_text()
 
@@ -117,7 +125,7 @@ def an_erasure_that_met_kills_and_an_outage_ends_like_any_other(shop):
     assert [facts[key] for key in ("deleted", "masked", "kept", "references_cleared")] == [31, 6, 4, 1]
     assert facts["verified"]
     assert {row["store"]: row["deleted"] for row in facts["stores"]} == {
-        "shop": 13, "docs": 4, "cache": 8, "s3://uploads": 3, "search": 3}
+        "shop": 13, "docs": 3, "cache": 8, "s3://uploads": 4, "search": 3}
     assert {"place": "consents", "action": "keep", "reason": "proof of consent"} in facts["reasons"]
 
     # Nothing that drover has said or kept names her.
@@ -161,6 +169,68 @@ def documents_that_the_map_misses_are_not_certified(shop):
     assert [(row["table"], row["column"], row["items"]) for row in facts["still_found"]] == [
         ("shop.letters", "to.email", 1), ("shop.letters", "user_id", 1)], facts
     assert not facts["verified"] and not facts["not_searched"] and not traces(shop, 4)
+
+
+@case
+def every_field_of_every_document_is_searched(shop):
+    rare = {150: {"a": [[{"gift_for": email(4)}]]}, 151: {"seen": {email(4): True}}, 152: {"b": [{"member_id": 4}]},
+            153: {"c": "ann@second.example"}, 154: {"d": "eve@x.example", "amount": 4},
+            155: {"filler": "x" * 2_200_000, "e": email(4)}}
+    shop.documents.insert("shop", "logs", [{"_id": n, "n": n, **rare.get(n, {})} for n in range(300)])
+    shop.documents.insert("shop", "members", [
+        {"_id": 4, "email": email(4), "logins": [{"at": "ann@second.example"}], "friends": ["eve@x.example"]}])
+    write_map(shop, "  members: {store: docs, database: shop, people: true, find: [{email: email}, {_id: id}]}",
+              "[email, id]")
+    try:
+        shop.review()
+        shop.run("subject", "export", "id=4", "email=bob@x.example", code=REFUSED)
+        run_to_the_end(shop, "subject", "erase", "id=4")
+    finally:
+        for name in "logs", "members":
+            shop.documents.run("shop", {"drop": name})
+    facts = certificate(shop)
+    columns = {row["column"] for row in facts["still_found"] if row["table"] == "shop.logs"}
+    assert columns == {"a.gift_for", "seen.*", "b.member_id", "c", "e"}, facts
+    assert not facts["verified"] and not facts["not_searched"] and not traces(shop, 4), facts
+
+
+@case
+def a_replay_tells_a_new_document_from_a_restored_one(shop):
+    def member(name, seconds, **more):
+        return {"_id": Oid(seconds.to_bytes(4) + name.encode().ljust(8)), "email": f"{name}@x.example", **more}
+
+    now = int(time.time())
+    shop.documents.insert("shop", "members", [member(name, 1600000000) for name in ("ann", "bob", "cy")])
+    write_map(shop, "  members: {store: docs, database: shop, people: true, find: {email: email}}", "[email]")
+    try:
+        run_to_the_end(shop, "subject", "erase", *(f"email={name}@x.example" for name in ("ann", "bob", "cy")))
+        shop.documents.insert("shop", "members", [member("ann", now + 600), member("bob", 1600000000),
+                                                  member("cy", 1600000000, createdAt=(now + 600) * 1000)])
+        run_to_the_end(shop, "subject", "replay")
+        assert sorted(one["email"] for one in shop.documents.find("shop", "members")) == [
+            "ann@x.example", "cy@x.example"]
+    finally:
+        shop.documents.run("shop", {"drop": "members"})
+
+
+@case
+def a_value_from_a_key_or_an_object_may_be_somebody_elses_too(shop):
+    shop.redis("SADD", "photos:4", "own", "default")
+    shop.redis("SADD", "photos:14", "default")
+    for name in "own", "default", "index-4":
+        send("PUT", f"/uploads/photos/{name}", b"x")
+    places = """
+      lists: {store: cache, keys: "photos:{id}"}
+      photos: {store: "s3://uploads", keys: "photos/{lists.value}"}
+      index: {store: "s3://uploads", keys: "photos/index-{id}"}
+      types: {store: cache, keys: "size:{index.bytes}"%s}"""
+    write_map(shop, places % "")
+    shop.run("subject", "erase", "id=4", "--yes", code=REFUSED)
+    assert "shared: erase" in shop.messages
+    write_map(shop, places % ", shared: erase")
+    run_to_the_end(shop, "subject", "erase", "id=4")
+    assert ["default" in line for line in shop.dump() if "photos/" in line] == [True]
+    assert (certificate(shop)["shared"], certificate(shop)["verified"]) == (1, False)
 
 
 @case

@@ -49,6 +49,18 @@ def every_way_into_a_field_outside_the_source_is_searched(site):
 
 
 @case()
+def what_the_mapping_does_not_index_is_searched_in_every_document(site):
+    site.create(PEOPLE)
+    others = {str(n): {"line": "other"} for n in range(150)}
+    shapes = {"unmapped": ({"dynamic": False}, {"rare": [{"to": ANN}]}),
+              "long": ({"properties": {"line": KEYWORD | {"ignore_above": 10}}}, {"line": f"written to {ANN}"})}
+    for name, (mappings, document) in shapes.items():
+        site.create(others | {"x": document}, f"{site.name}-{name}", 1, mappings=mappings)
+    is_verified, said = erase_by_address(site)
+    assert not is_verified and "rare.to" in said and f"{site.name}-long" in said, said
+
+
+@case()
 def thousands_of_fields_are_searched(site):
     fields = {f"group{n // 50}.field{n}": KEYWORD for n in range(3000)}
     wide = f"{site.name}-wide"

@@ -408,7 +408,7 @@ class Replay(Erasure):
         return Replay(self.known, *self.options, undecided=undecided)
 
     def words(self):
-        return "subject", "replay", *self.options, "--yes"
+        return "subject", "replay", *(self.options or ("--since", "2000-01-01")), "--yes"
 
     def subjects(self, rows):
         return self.known

@@ -142,10 +142,11 @@ static json_t *scan_job(const struct dr_subject_scan *scan)
                                ? json_incref(all)
                                : json_pack("{s:o}", path, candidates_json(&scan->probe[i])));
     }
-    json_t *filter = scan->probe_count > 0 ? json_pack("{s:O}", "$or", any) : json_incref(all);
+    const bool is_narrowed = scan->probe_count > 0 && !scan->needs_all;
+    json_t *filter = is_narrowed ? json_pack("{s:O}", "$or", any) : json_incref(all);
     return json_pack("{s:s, s:s, s:[s], s:o, s:b}", "kind", "mongodb.purge", "database",
                      scan->database, "collections", scan->table, "filter", filter, "exact_types",
-                     scan->probe_count > 0);
+                     is_narrowed);
 }
 
 const struct dr_store_subject dr_mongodb_subject = {

@@ -139,10 +139,11 @@ static enum dr_code add_collection(struct mongodb_store *s, json_t *tables, stru
         DR_TRY(sample(s, -1, &fields, err));
     }
     return dr_outline_add_table(tables,
-                                json_pack("{s:s, s:s, s:I, s:I, s:[s], s:o, s:[]}", "database",
+                                json_pack("{s:s, s:s, s:I, s:I, s:[s], s:o, s:[], s:b}", "database",
                                           s->coll.database, "name", s->coll.name, "rows",
                                           (json_int_t)rows, "bytes", (json_int_t)bytes, "key",
-                                          "_id", "columns", columns_of(fields, indexes), "parents"),
+                                          "_id", "columns", columns_of(fields, indexes), "parents",
+                                          "is_sampled", json_object_size(fields) > 0),
                                 err);
 }
 

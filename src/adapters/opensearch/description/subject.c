@@ -106,7 +106,8 @@ static json_t *scan_job(const struct dr_subject_scan *scan)
             n++;
         }
         if (n == json_array_size(groups)) {
-            dr_json_push(&groups, json_pack("{s:[], s:O}", "fields", "values", values));
+            dr_json_push(&groups, json_pack("{s:[], s:O, s:b}", "fields", "values", values,
+                                            "needs_all", scan->needs_all));
         }
         (void)json_array_append_new(json_object_get(json_array_get(groups, n), "fields"),
                                     json_string(scan->probe[i].path));

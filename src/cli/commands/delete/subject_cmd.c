@@ -10,6 +10,7 @@
 #include "base/file.h"
 #include "cli/commands/delete/delete.h"
 #include "cli/invocation/served.h"
+#include "cli/job/job.h"
 #include "cli/output/output.h"
 #include "cli/state/state.h"
 #include "engine/option_shared.h"
@@ -42,7 +43,9 @@ static enum dr_code search(struct dr_cli *c, enum dr_subject_detail detail, json
         dr_cli_warn("earlier archives are not searched: %s", why.msg);
     }
     c->error_source = DR_AT_STORE;
-    return dr_subject_service()->find(c->queue, map, *people_out, detail, out, err);
+    DR_AUTO(json) json_t *request = json_object();
+    DR_TRY(dr_cli_add_options(c, request, err));
+    return dr_subject_service()->find(c->queue, map, *people_out, request, detail, out, err);
 }
 
 static void warn(const struct dr_cli *c, const json_t *found)
@@ -163,9 +166,10 @@ static enum dr_code export_report(struct dr_cli *c, int *exit_out, struct dr_err
     return DR_OK;
 }
 
-static const struct dr_option find_options[] = {DR_OPTIONS_SUBJECT, {}};
+static const struct dr_option find_options[] = {DR_OPTIONS_SUBJECT, DR_OPTION_ACCEPT, {}};
 static const struct dr_option export_options[] = {
     DR_OPTION_MAP,
+    DR_OPTION_ACCEPT,
     {"output", "FOLDER", "write report.json and report.html there", .type = DR_OPT_TEXT},
     {"format", "json|html", "what to print without --output (default json)", .type = DR_OPT_TEXT},
     {},

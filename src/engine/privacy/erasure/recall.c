@@ -2,11 +2,21 @@
 /* Compares live items with the hashes of erased people. Runs on the planning thread. */
 #include "engine/privacy/erasure/recall.h"
 
+#include <stdlib.h>
 #include <string.h>
 
+#include "base/date.h"
 #include "base/json_build.h"
 #include "base/words.h"
+#include "data/age.h"
 #include "engine/privacy/erasure/erasure_private.h"
+#include "sql/table/outline.h"
+
+/* A time without a zone may be this far from UTC. */
+constexpr int64_t ZONE_S_MAX = 14LL * 3600;
+constexpr size_t TIME_BYTES = 64;
+constexpr int OBJECT_ID_DIGITS = 24;
+constexpr int OBJECT_ID_TIME_DIGITS = 8;
 
 struct dr_recall {
     struct dr_queue *queue;
@@ -16,8 +26,10 @@ struct dr_recall {
     uint64_t erasures;
     struct erasure_listing spared; /* items of new people */
     json_t *found;                 /* by their text: {IDENTIFIER: VALUE} */
-    /* Values of the current table, by identifier. */
-    struct erasure_sets taken;     /* by new people */
+    json_t *doubted;               /* by the same texts: the place of a doubtful item */
+    struct dr_set back;        /* the values in items that are certainly from before the erasure */
+                               /* Values of the current table, by identifier. */
+    struct erasure_sets taken; /* by new people */
     struct erasure_sets confirmed; /* by an item of the erased person */
 };
 
@@ -35,7 +47,11 @@ enum dr_code dr_recall_create(struct dr_queue *q, dr_wall_ms since, int64_t op_i
                               struct dr_recall **out, struct dr_err *err)
 {
     struct dr_recall *r = *out = dr_malloc(sizeof *r);
-    *r = (struct dr_recall){.queue = q, .since = since, .op_id = op_id, .found = json_object()};
+    *r = (struct dr_recall){.queue = q,
+                            .since = since,
+                            .op_id = op_id,
+                            .found = json_object(),
+                            .doubted = json_object()};
     DR_TRY(dr_erasure_trace(q, err));
     return dr_queue_each_erasure(q, since, add_erasure, r, err);
 }
@@ -46,6 +62,8 @@ void dr_recall_destroy(struct dr_recall *r)
         tombstones_destroy(r->list);
         dr_str_fini(&r->spared.first);
         json_decref(r->found);
+        json_decref(r->doubted);
+        dr_set_fini(&r->back);
         erasure_sets_fini(&r->taken);
         erasure_sets_fini(&r->confirmed);
         dr_free(r);
@@ -128,15 +146,156 @@ static void note_values(struct erasure_sets *sets, json_t *values)
     }
 }
 
+struct given_values {
+    struct erasure_sets *sets;
+    const char *name;
+};
+
+static bool take_given(void *arg, const char *value, size_t bytes)
+{
+    const struct given_values *g = arg;
+    erasure_set_put(erasure_sets_open(g->sets, g->name), value, bytes, 0);
+    return false;
+}
+
+/* The values that the item gives to other places, such as "users.email". */
+static void note_given(struct erasure_sets *sets, const struct erasure_place *place,
+                       struct erasure_item *item)
+{
+    DR_EACH_FIELD (f, place->gives) {
+        (void)erasure_item_values(item, f->path, take_given, &(struct given_values){sets, f->text});
+    }
+}
+
+/* ---- whether an item was made after the erasure ---- */
+
+enum origin { ORIGIN_OLD, ORIGIN_NEW, ORIGIN_DOUBTFUL };
+
+struct creation {
+    bool is_object_id;
+    struct dr_date date;
+};
+
+static bool take_creation(void *arg, const char *value, size_t bytes)
+{
+    struct creation *c = arg;
+    char text[TIME_BYTES];
+    dr_copy_text(text, bytes < sizeof text ? bytes + 1 : sizeof text, value);
+    if (c->is_object_id) {
+        text[OBJECT_ID_TIME_DIGITS] = '\0';
+        c->date = (struct dr_date){.seconds = strtoll(text, nullptr, 16)};
+        return bytes == OBJECT_ID_DIGITS;
+    }
+    int64_t number = 0;
+    const bool is_date = dr_parse_date(text, &c->date);
+    if ((is_date && !c->date.is_unix) || !dr_parse_i64(text, &number)) {
+        return is_date;
+    }
+    const enum dr_time_type unit = dr_time_guess((double)number);
+    if (unit == DR_TIME_UNKNOWN) {
+        return false;
+    }
+    c->date = (struct dr_date){.seconds = number / dr_time_per_second(unit)};
+    return true;
+}
+
+static bool read_creation(const struct dr_recall_place *place, struct erasure_item *item,
+                          struct dr_date *out)
+{
+    for (size_t i = 0; i < place->created.count; i++) {
+        const char *path = place->created.name[i];
+        struct creation c = {.is_object_id = strstr(path, "$oid") != nullptr};
+        if (erasure_item_values(item, path, take_creation, &c)) {
+            *out = c.date;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* When the last of these values was erased. */
+static dr_wall_ms erased_at(const struct tombstones *m, json_t *values)
+{
+    dr_wall_ms at = 0;
+    DR_JSON_MEMBERS (name, value, values) {
+        char hash[DR_KEYED_HASH_BYTES];
+        erasure_hash(m->stored.key, json_string_value(value), json_string_length(value), hash);
+        const dr_wall_ms own = erasure_sets_time(&m->sets, name, hash);
+        at = own > at ? own : at;
+    }
+    return at != 0 ? at : m->until;
+}
+
+/* Somebody who returns brings their address or phone number along, but not their ids. */
+static bool has_own_value(json_t *values)
+{
+    DR_JSON_MEMBERS (name, value, values) {
+        const bool is_identity = strchr(name, '.') == nullptr;
+        if (strchr(json_string_value(value), '@') != nullptr ||
+            (is_identity && !dr_outline_has_word(name, "id uid uuid"))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* For an item that has just fitted `way`. The finish of one erasure follows no restore. */
+static enum origin judge_origin(const struct dr_recall *r, const struct dr_recall_place *place,
+                                const struct tombstones *m, const struct erasure_place *way,
+                                struct erasure_item *item, json_t *key)
+{
+    if (r->op_id != 0 || !(place->is_person || has_own_value(item->fitting))) {
+        return ORIGIN_OLD;
+    }
+    const bool fits_by_key =
+        place->key.count == 1 && erasure_find(way->match, place->key.name[0]) != nullptr;
+    const bool has_old_key =
+        place->is_key_lasting && (fits_by_key || (key != nullptr && has_values(m, key)));
+    struct dr_date created;
+    if (!read_creation(place, item, &created)) {
+        return has_old_key ? ORIGIN_OLD : ORIGIN_DOUBTFUL;
+    }
+    const int64_t erased_s = erased_at(m, item->fitting) / DR_SECOND_MS;
+
+    if (created.seconds >= erased_s + (has_old_key ? ZONE_S_MAX : 0)) {
+        return ORIGIN_NEW;
+    }
+    const int64_t span_s = created.is_whole_day ? DR_DAY_MS / DR_SECOND_MS : 0;
+    const bool is_earlier = created.seconds + span_s + ZONE_S_MAX < erased_s;
+    return has_old_key || is_earlier ? ORIGIN_OLD : ORIGIN_DOUBTFUL;
+}
+
+/* The place of the first doubtful item whose person no other item shows to be back, or NULL. */
+static const char *find_doubted(const struct dr_recall *r)
+{
+    DR_JSON_MEMBERS (id, place, r->doubted) {
+        json_t *fitting = json_object_get(r->found, id);
+        bool is_doubted = fitting != nullptr;
+        DR_JSON_MEMBERS (name, value, fitting) {
+            is_doubted &= !dr_set_has_text(&r->back, json_string_value(value));
+        }
+        if (is_doubted) {
+            return json_string_value(place);
+        }
+    }
+    return nullptr;
+}
+
 /* ---- items ---- */
 
-static void note_found(struct dr_recall *r, json_t *fitting)
+static void note_found(struct dr_recall *r, const char *place, json_t *fitting, enum origin origin)
 {
     DR_AUTO(str) struct dr_str id = {};
     DR_JSON_MEMBERS (name, value, fitting) {
         dr_str_addf(&id, "%s\n%s\n", name, json_string_value(value));
+        if (origin == ORIGIN_OLD) {
+            (void)dr_set_add_text(&r->back, json_string_value(value));
+        }
     }
     (void)json_object_set_new_nocheck(r->found, dr_str_text(&id), json_copy(fitting));
+    if (origin == ORIGIN_DOUBTFUL) {
+        (void)json_object_set_new_nocheck(r->doubted, dr_str_text(&id), json_string(place));
+    }
 }
 
 /* Returns whether the item is an erased person's. */
@@ -149,7 +308,12 @@ static bool judge_fit(struct dr_recall *r, const struct dr_recall_place *place,
         if (!erasure_item_fits(item, m, way) && !item->is_successor) {
             continue;
         }
-        if (item->is_successor || item->is_unconfirmed || place->is_emptied ||
+        const enum origin origin = judge_origin(r, place, m, way, item, key);
+        if (origin == ORIGIN_NEW && !place->is_person) {
+            continue; /* it does not show that the person is back, nor that they are not */
+        }
+        if (origin == ORIGIN_NEW || item->is_successor || item->is_unconfirmed ||
+            place->is_emptied ||
             (place->starts_at_identity && !has_values(m, key) && collects(m, key))) {
             note_values(&r->taken, item->fitting);
             *is_spared_out = true;
@@ -158,7 +322,7 @@ static bool judge_fit(struct dr_recall *r, const struct dr_recall_place *place,
         is_theirs = true;
         note_values(&r->confirmed, item->fitting);
         if (way->action != ERASURE_KEEP) {
-            note_found(r, item->fitting);
+            note_found(r, way->name, item->fitting, origin);
         }
     }
     return is_theirs;
@@ -181,6 +345,9 @@ enum dr_code dr_recall_offer(struct dr_recall *r, const struct dr_recall_place *
     }
     if (is_theirs || is_new) {
         note_values(is_theirs ? &r->confirmed : &r->taken, key);
+    }
+    if (place->is_person && (is_theirs || is_spared)) {
+        note_given(is_theirs ? &r->confirmed : &r->taken, first, &item);
     }
     if (!is_theirs && (is_new || is_spared)) {
         const json_t *value =
@@ -228,9 +395,9 @@ json_t *dr_recall_result(const struct dr_recall *r)
     DR_JSON_MEMBERS (id, fitting, r->found) {
         dr_json_push(&found, json_incref(fitting));
     }
-    return json_pack("{s:I, s:I, s:s, s:o}", "erasures", (json_int_t)r->erasures, "spared",
-                     (json_int_t)r->spared.count, "first_spared", dr_str_text(&r->spared.first),
-                     "found", found);
+    return json_pack("{s:s?, s:I, s:I, s:s, s:o}", "doubted", find_doubted(r), "erasures",
+                     (json_int_t)r->erasures, "spared", (json_int_t)r->spared.count, "first_spared",
+                     dr_str_text(&r->spared.first), "found", found);
 }
 
 /* ---- people who may come back ---- */

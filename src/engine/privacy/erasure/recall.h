@@ -6,7 +6,10 @@
  *   it fits the place, and its key is on record      the erased person is back
  *   it fits, but its key is not on record            a new person with the same address
  *   it does not fit, but its key is on record        a new person with the same id
- * What a new person has is not an identifier of the erased one any more. */
+ * What a new person has is not an identifier of the erased one any more.
+ *
+ * Not every key is on record, and some are given out twice. So the time of an item's creation
+ * counts too. An item that shows neither is *doubtful*: somebody may have signed up again. */
 #pragma once
 
 #include "archive/rows/rows.h"
@@ -18,7 +21,10 @@ struct dr_recall;
 struct dr_recall_place {
     struct erasure_place *places; /* the ways in which one table is matched */
     struct erasure_names key;     /* the columns of its key */
+    struct erasure_names created; /* the paths that may have the time of an item's creation */
     bool starts_at_identity;
+    bool is_person;      /* each item is a person */
+    bool is_key_lasting; /* a new item would not get the key of an erased one */
     bool is_emptied; /* the erased people have no item here, so one that fits is a new person's */
 };
 
@@ -36,7 +42,7 @@ void dr_recall_end_place(struct dr_recall *r);
 
 /* {"erasures": N, "spared": ITEMS OF NEW PEOPLE, "first_spared": "PLACE KEY; ...", "found":
  * [{IDENTIFIER: VALUE}]}, with an entry for each different way in which an item has fitted. NULL if
- * a text is not UTF-8. */
+ * a text is not UTF-8. "doubted" is the first place with a doubtful item among those, or null. */
 json_t *dr_recall_result(const struct dr_recall *r);
 
 /* Loads the erasures that can still be rolled back instead, for dr_recall_pick. */

@@ -28,13 +28,16 @@ struct dr_subject_service {
     const struct dr_kind *kind; /* its jobs have "people", and "map" unless it is the default */
     /* Looks everywhere, also by the identifiers in the archives of `q`, which may be NULL.
      * `people` is [{IDENTITY: VALUE}]. The map must have links. Only reads; blocks.
+     * DR_REFUSED for identifiers that contradict each other, unless `request` has that decision
+     * under "accept".
      * *out is
      *   {"people": N, "found": N, "not_found": [POSITION FROM 1], "refused": [POSITION],
      *    "others": N, "warnings": [TEXT], "outside": [{"place", "party", "early", "values": N}],
      *    "places": [{"place", "child_of", "store", "engine", "database", "table", "action",
      *                "reason", "searched": BOOL, "count": N, "shared": N}]} */
     enum dr_code (*find)(struct dr_queue *q, const struct dr_subject_map *map, const json_t *people,
-                         enum dr_subject_detail detail, json_t **out, struct dr_err *err);
+                         const json_t *request, enum dr_subject_detail detail, json_t **out,
+                         struct dr_err *err);
     /* The JSON of a map before version 3, as one with links. An entry under "links" may also have
      * a "comment" for the reader, which is not a key of a map. Reads only the catalogs; blocks. */
     enum dr_code (*convert)(const struct dr_subject_map *old, json_t **out, struct dr_err *err);

@@ -527,6 +527,7 @@ static enum dr_code certify(struct certifier *c, const json_t *command)
     for (size_t i = 0; i < json_array_size(steps); i++) {
         DR_TRY(add_step(c, json_array_get(steps, i), first + (int64_t)i));
     }
+    subject_report_added(json_object_get(command, "sources"), c->places, c->unsearched);
     for (int64_t id = first_search; id < c->lease->step_id; id++) {
         DR_TRY(add_search(c, id, c->err));
     }

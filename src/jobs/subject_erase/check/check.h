@@ -15,6 +15,16 @@ enum dr_code subject_verify(json_t *command, json_t **out, struct dr_err *err);
 /* address.c: whether the text contains an address that is a key of `set`. */
 bool subject_has_address(const json_t *set, const char *text);
 
+/* ---- verify_sources.c ---- */
+
+/* Whether a place that is not kept takes values from the site's items. */
+bool subject_gives_values(const struct subject_search *s, const struct subject_site *site);
+/* For the certificate's command: how many items such sites had in the plan. A new list. */
+json_t *subject_list_sources(struct subject_search *s);
+/* Appends a row for each of those that has lost more, by "deleted" and "masked" in `places`, which
+ * has a row for each site. `sources` is NULL in the plan of an earlier release. */
+void subject_report_added(const json_t *sources, const json_t *places, json_t *not_searched);
+
 /* ---- certificate.c ---- */
 
 constexpr size_t SUBJECT_NAME_BYTES = 96;

@@ -4,9 +4,9 @@
  * read too, except in a huge table whose first rows hold nobody's. A worker's thread.
  *
  * A table becomes a target, with a probe for each column and kind of value. verify_sql.c samples
- * and reads SQL tables. Matching rows are counted in the probes, and the counts go to v->result. A
- * table that can never be read is listed there too. Any other failure ends the search, to be tried
- * again.
+ * and reads SQL tables, and verify_documents.c the others. Matching rows are counted in the probes,
+ * and the counts go to v->result. A table that can never be read is listed there too. Any other
+ * failure ends the search, to be tried again.
  *
  * COMMAND: {"store": URL, "name", "is_sql", "kinds": {NAME: KIND}, "not_personal": as in the map,
  *           "databases": {NAME: {TABLE: MAPPED}}, "review": from dr_review_scope, for runner.c,
@@ -21,12 +21,12 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "archive/rows/cell.h"
 #include "base/fault.h"
 #include "base/json_write.h"
 #include "base/unicode.h"
 #include "base/words.h"
 #include "jobs/subject_erase/check/verify_private.h"
+#include "sql/table/hidden.h"
 #include "sql/table/outline.h"
 #include "store/description.h"
 
@@ -98,97 +98,6 @@ void verify_count_item(struct verifier *v, struct probe *probe, const json_t *it
     }
 }
 
-/* ---- the other stores ---- */
-
-static bool has_dotted_key(const json_t *document)
-{
-    DR_JSON_MEMBERS (key, ignored, document) {
-        if (strchr(key, '.') != nullptr) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* A quick test for a document without dotted keys. It has few of a mapping's thousands of fields.
- */
-static bool lacks_path(const json_t *document, const char *path)
-{
-    const size_t bytes = strcspn(path, ".[");
-    return bytes > 0 && path[bytes] != '[' && json_object_getn(document, path, bytes) == nullptr;
-}
-
-/* verify_contains for each text at the probe's path, until one holds a value. It may drop values,
- * as that does. */
-static bool document_contains(struct verifier *v, const struct probe *probe, const json_t *document)
-{
-    DR_AUTO(json) json_t *texts = json_array();
-    subject_extract(&v->memory, document, probe->column, texts);
-    DR_JSON_EACH (text, texts) {
-        if (verify_contains(v, probe, json_string_value(text), json_string_length(text))) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Counts a document in each probe that finds a value in it. DR_UNSUPPORTED if it could not be
- * parsed whole; what could be seen of it is counted all the same. */
-static enum dr_code take_document(struct verifier *v, const struct dr_archived_row *row,
-                                  struct dr_err *err)
-{
-    DR_AUTO(json) json_t *item = dr_cell_row_json(row);
-    DR_AUTO(json) json_t *document = subject_item_fields(v->traits, item);
-    const bool is_plain = !has_dotted_key(document);
-    for (size_t i = 0; i < v->current->probe_count; i++) {
-        struct probe *probe = &v->current->probe[i];
-        if (is_plain && lacks_path(document, probe->column)) {
-            continue;
-        }
-        if (document_contains(v, probe, document)) {
-            verify_count_item(v, probe, document, row->item->key, row->item->key_len);
-        }
-    }
-    if (document == nullptr || json_object_get(document, "$json") != nullptr) {
-        return dr_fail(err, DR_UNSUPPORTED, "a document is too large");
-    }
-    return DR_OK;
-}
-
-static enum dr_code take_documents(void *arg, const struct dr_batch *batch, struct dr_rows *rows,
-                                   struct dr_err *err)
-{
-    const struct dr_archived_row *row = nullptr;
-    DR_TRY(dr_rows_next(rows, &row, err));
-    while (row != nullptr) {
-        DR_TRY(take_document(arg, row, err));
-        DR_TRY(dr_rows_next(rows, &row, err));
-    }
-    return DR_OK;
-}
-
-/* Counts the documents of v->current in its probes, and appends to `gaps` what the store could not
- * search. It walks through what a job would select, as items.c does. The job never runs. */
-static enum dr_code read_documents(struct verifier *v, json_t *gaps, struct dr_err *err)
-{
-    const struct target *t = v->current;
-    const size_t count = t->probe_count;
-    DR_AUTO(free) struct dr_subject_probe *hint = dr_calloc(count, sizeof *hint);
-    for (size_t i = 0; i < count; i++) {
-        const struct probe *probe = &t->probe[i];
-        const bool is_many = json_object_size(probe->kind->set) > NARROWED_VALUES_MAX;
-        hint[i] = (struct dr_subject_probe){.path = probe->column,
-                                            .values = is_many ? nullptr : probe->kind->set,
-                                            .is_id = probe->kind->is_id && !probe->is_free};
-    }
-    const struct dr_subject_scan scan = {.database = dr_json_get_string(t->table, "database"),
-                                         .table = dr_json_get_string(t->table, "name"),
-                                         .probe_count = count,
-                                         .probe = hint};
-    const struct subject_visitor visitor = {.visit = take_documents, .arg = v, .gaps = gaps};
-    return subject_items_scan(v->traits, v->command.store, &scan, &visitor, err);
-}
-
 /* ---- tables ---- */
 
 /* Adds a row about the table to a list of the result, except in the round that only drops ids.
@@ -256,7 +165,7 @@ static enum dr_code note_failure(struct verifier *v, const json_t *table, enum d
     return DR_OK;
 }
 
-/* Whether "not_personal" has the table, or each of its free columns. */
+/* Whether "not_personal" has the table, or each of its free columns if they are all known. */
 static bool is_excused(const struct verifier *v, const struct target *t)
 {
     const json_t *excused = v->command.not_personal;
@@ -271,7 +180,7 @@ static bool is_excused(const struct verifier *v, const struct target *t)
             return false;
         }
     }
-    return true;
+    return !t->has_unlisted;
 }
 
 /* Whether a large table's free text is to be skipped: it has too many rows, or the map excuses it.
@@ -280,7 +189,8 @@ static enum dr_code check_huge(struct verifier *v, const struct target *t, bool 
                                struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str sql = {};
-    *is_huge_out = dr_json_get_integer(t->table, "rows") > FREE_TEXT_ROWS_MAX || is_excused(v, t);
+    *is_huge_out = dr_json_get_integer(t->table, "rows") > FREE_TEXT_ROWS_MAX ||
+                   dr_json_get_integer(t->table, "bytes") > WHOLE_BYTES_MAX || is_excused(v, t);
     if (*is_huge_out || v->db == nullptr) {
         return DR_OK;
     }
@@ -309,7 +219,7 @@ static void drop_free_probes(struct verifier *v, struct target *t)
         }
     }
     t->probe_count = left;
-    if (count > 0) {
+    if (count > 0 || t->has_unlisted) {
         report(v, "partly_searched", t->table,
                json_pack("{s:i, s:b}", "columns", count, "not_personal", is_harmless));
     }
@@ -353,10 +263,11 @@ static void report_probe(struct verifier *v, const struct target *t, const struc
         subject_push(&v->memory, subject_member(v->result, "links", json_array), row);
     }
     if (probe->items > 0) {
+        const char *column = strchr(probe->column, '@') != nullptr ? "*" : probe->column;
         const bool are_kept = probe->strays == 0 && probe->items <= t->mapped.kept;
         report(v, "still_found", t->table,
-               json_pack("{s:s, s:s, s:I, s:b}", "column", probe->column, "holds",
-                         probe->kind->name, "items", (json_int_t)probe->items, "kept", are_kept));
+               json_pack("{s:s, s:s, s:I, s:b}", "column", column, "holds", probe->kind->name,
+                         "items", (json_int_t)probe->items, "kept", are_kept));
     }
 }
 
@@ -368,7 +279,7 @@ static enum dr_code read_target(struct verifier *v, struct dr_err *err)
         return verify_read_rows(v, err);
     }
     DR_AUTO(json) json_t *gaps = json_array();
-    const enum dr_code rc = read_documents(v, gaps, err);
+    const enum dr_code rc = verify_read_documents(v, gaps, err);
     report_gaps(v, v->current, gaps);
     return rc;
 }
@@ -391,8 +302,9 @@ static enum dr_code search_target(struct verifier *v, struct target *t, struct d
     if (is_huge) {
         drop_free_probes(v, t);
     }
+    t->is_read_whole = t->has_unlisted && !is_huge;
     const bool may_hold_values = t->probe_count > 0 && (t->is_large || t->has_candidates);
-    if (rc == DR_OK && may_hold_values) {
+    if (rc == DR_OK && (may_hold_values || t->is_read_whole)) {
         rc = read_target(v, err);
     }
     for (size_t i = 0; i < t->probe_count; i++) {
@@ -491,6 +403,23 @@ static enum dr_code search_tables(struct verifier *v, struct dr_err *err)
     return search_targets(v, err);
 }
 
+/* The outline of MariaDB and MySQL lacks the tables on which the login has no privilege. */
+static enum dr_code report_hidden(struct verifier *v, const json_t *any_table, struct dr_err *err)
+{
+    bool sees_all = true;
+    if (v->db != nullptr) {
+        DR_TRY(dr_sql_table_sees_all(v->db, dr_json_get_string(any_table, "database"), &sees_all,
+                                     err));
+    }
+    if (!sees_all) {
+        report(v, "not_searched", any_table,
+               json_pack("{s:s}", "reason",
+                         "the server hides the tables on which the login has no "
+                         "privilege; grant it SELECT on the whole database"));
+    }
+    return DR_OK;
+}
+
 /* Searches the tables of the store's outline, and those that only the map names. A first round
  * drops from the kinds' sets the ids that a row has now: a held one, or that of a newcomer. The
  * second counts. If the outline can never be read, the table "*" is reported as not searched. */
@@ -503,6 +432,9 @@ static enum dr_code search_database(struct verifier *v, const char *database, js
     const char *shown = database[0] != '\0' ? database : dr_json_get_string(outline, "database");
     json_t *blank = json_pack("{s:s, s:s, s:[], s:b}", "database", shown, "name", "*", "columns",
                               "is_missing", true);
+    if (rc == DR_OK) {
+        rc = report_hidden(v, blank, err);
+    }
     rc = note_failure(v, blank, rc, err);
     verify_add_missing(v, tables, tables != nullptr ? mapped : nullptr, blank);
     v->tables = tables;

@@ -121,13 +121,33 @@ static const char *find_link_of_others(const struct verifier *v, const struct ta
     return json_object_iter_key(entry);
 }
 
-static void add_probe(struct verifier *v, struct target *t, const json_t *column,
+/* Whether a column of an SQL table may hold JSON with such a value under a telling key. Addresses
+ * and rare ids are found anywhere in its text. */
+static bool may_hold_in_json(const struct verifier *v, const struct target *t, const json_t *column,
+                             const struct value_kind *kind)
+{
+    const char *database = dr_json_get_string(t->table, "database");
+    const char *table = dr_json_get_string(t->table, "name");
+    const json_t *excused = v->command.not_personal;
+    if (v->db == nullptr || dr_json_get_flag(column, "is_binary") ||
+        !(dr_guess_has_class(column, "text") || dr_guess_may_hide_values(table, column)) ||
+        subject_is_excused(excused, database, table, nullptr) ||
+        subject_is_excused(excused, database, table, dr_json_get_string(column, "name"))) {
+        return false;
+    }
+    if (kind->is_id) {
+        return kind->of != nullptr;
+    }
+    return strcmp(kind->name, SUBJECT_ADDRESSES) != 0;
+}
+
+void verify_add_probe(struct verifier *v, struct target *t, const json_t *column,
                       const struct value_kind *kind)
 {
     const char *name = kind->name, *own = dr_json_get_string(column, "name");
     const json_t *compared = json_object_get(t->mapped.columns, own);
     json_t *when = nullptr;
-    bool is_suggested = false, is_free = false;
+    bool is_suggested = false, is_free = false, is_json = false;
     size_t id_bytes = 0;
     if (kind->is_id && !v->is_excluding && kind->rare[0] == '\0' &&
         subject_is_excused(v->command.unrelated, dr_json_get_string(t->table, "database"),
@@ -144,9 +164,13 @@ static void add_probe(struct verifier *v, struct target *t, const json_t *column
         id_bytes = is_suggested || when != nullptr ? 0 : rare_bytes(t, column, kind);
         is_free = id_bytes > 0 || (!is_suggested && strcmp(name, SUBJECT_ADDRESSES) == 0 &&
                                    dr_guess_has_class(column, "text other"));
+        is_json =
+            !is_suggested && !is_free && when == nullptr && may_hold_in_json(v, t, column, kind);
+        is_free |=
+            is_json && !dr_guess_may_hide_values(dr_json_get_string(t->table, "name"), column);
     }
     const bool is_binary = dr_json_get_flag(column, "is_binary") && (!is_free || id_bytes > 0);
-    if (is_suggested || is_free || when != nullptr) {
+    if (is_suggested || is_free || is_json || when != nullptr) {
         DR_ARRAY_GROW(t->probe, t->probe_count, t->probe_room);
         t->probe[t->probe_count++] =
             (struct probe){.column = own,
@@ -154,6 +178,7 @@ static void add_probe(struct verifier *v, struct target *t, const json_t *column
                            .when = when,
                            .link = kind->is_id ? nullptr : find_link_of_others(v, t, own),
                            .is_free = is_free,
+                           .is_json = is_json,
                            .is_number = dr_guess_has_class(column, "number"),
                            .is_list = dr_guess_is_list(column),
                            .is_binary = is_binary,
@@ -185,6 +210,7 @@ void verify_target_fini(struct target *t)
     }
     dr_free(t->probe);
     json_decref(t->conditions);
+    json_decref(t->unlisted);
 }
 
 void verify_add_target(struct verifier *v, const json_t *table, const json_t *mapped)
@@ -198,7 +224,10 @@ void verify_add_target(struct verifier *v, const json_t *table, const json_t *ma
                                   .id_columns = json_object_get(mapped, "id_columns"),
                                   .columns = json_object_get(mapped, "columns")},
                        .conditions = json_object(),
-                       .is_large = dr_json_get_integer(table, "rows") > SAMPLE_ROWS,
+                       .unlisted = json_object(),
+                       .is_large = dr_json_get_integer(table, "rows") > SAMPLE_ROWS ||
+                                   dr_json_get_integer(table, "bytes") > WHOLE_BYTES_MAX,
+                       .has_unlisted = !v->is_excluding && dr_json_get_flag(table, "is_sampled"),
                        .has_candidates = true};
     json_t *columns = json_object_get(table, "columns");
     (void)json_object_update(t.conditions, json_object_get(mapped, "conditions"));
@@ -206,12 +235,12 @@ void verify_add_target(struct verifier *v, const json_t *table, const json_t *ma
     for (size_t i = 0; i < json_array_size(columns); i++) {
         for (size_t k = 0; k < v->command.kind_count; k++) {
             if (json_object_size(v->command.kind[k].set) > 0) {
-                add_probe(v, &t, json_array_get(columns, i), &v->command.kind[k]);
+                verify_add_probe(v, &t, json_array_get(columns, i), &v->command.kind[k]);
             }
         }
     }
     if (!dr_json_get_flag(table, "is_unfilled") &&
-        (t.probe_count > 0 || (mapped != nullptr && !v->is_excluding))) {
+        (t.probe_count > 0 || t.has_unlisted || (mapped != nullptr && !v->is_excluding))) {
         v->target[v->target_count++] = t;
     } else {
         verify_target_fini(&t);

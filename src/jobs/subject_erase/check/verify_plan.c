@@ -110,9 +110,9 @@ static void add_kinds(struct planner *p)
     for (uint32_t i = 0; i < s->map->identity_count; i++) {
         (void)add_kind(p, nullptr, s->map->identity[i]);
     }
-    DR_JSON_MEMBERS (path, ignored, s->other_addresses) {
-        json_t *kind = member(p->kinds, SUBJECT_ADDRESSES);
-        subject_put(s, member(kind, "values"), path, json_true());
+    DR_JSON_MEMBERS (value, name, s->other_addresses) {
+        json_t *kind = member(p->kinds, json_string_value(name));
+        subject_put(s, member(kind, "values"), value, json_true());
     }
     for (size_t i = 0; i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
@@ -179,9 +179,11 @@ static void add_term(struct planner *p, const struct subject_site *site,
     const struct dr_sql_column *c =
         site->table ? subject_column_of(site->table, t->field) : nullptr;
     const char *column = c != nullptr ? c->name : t->field;
+    /* A kept item that the plan has not seen may lead to further ones. */
+    const bool is_kept_source = site->action == DR_SUBJECT_KEEP && subject_gives_values(s, site);
     const bool is_plain = (l->term_count == 1 || l->term[1].is_constant) && t->piece_count == 1 &&
                           strlen(column) == strlen(t->field) && site->shared == 0 &&
-                          (site->action == DR_SUBJECT_DELETE || site->is_mention);
+                          (site->action == DR_SUBJECT_DELETE || site->is_mention || is_kept_source);
     json_t *kinds = member(member(table, "columns"), column);
     for (uint32_t i = 0; i < t->piece_count; i++) {
         const char *name =

@@ -6,6 +6,7 @@
 
 constexpr int SAMPLE_ROWS = 10000;
 constexpr int FREE_TEXT_ROWS_MAX = 1000000;
+constexpr int64_t WHOLE_BYTES_MAX = 4LL << 30; /* of a collection whose documents are all read */
 constexpr int TABLES_PER_SAMPLE = 16;
 constexpr int RARE_BYTES_MIN = 16;
 constexpr size_t RARE_BYTES_MAX = 128;
@@ -41,10 +42,12 @@ struct probe {
     json_t *when; /* owned; if it is a list, an item must meet one of its entries */
     bool is_free; /* neither the map nor its name suggests the column */
     bool is_number, is_list, is_binary;
-    int id_bytes;          /* a value of this length may be anybody's id */
-    const char *link;      /* its key in command.of_others, or NULL */
-    int64_t others;        /* rows that keep a value by that link's decision */
-    int64_t items, strays; /* those found, and those of them that the map does not keep */
+    bool is_json;           /* the value counts only under a key that is named like it */
+    uint64_t last_document; /* of an unlisted field: the number of the last one that it counted */
+    int id_bytes;           /* a value of this length may be anybody's id */
+    const char *link;       /* its key in command.of_others, or NULL */
+    int64_t others;         /* rows that keep a value by that link's decision */
+    int64_t items, strays;  /* those found, and those of them that the map does not keep */
 };
 
 /* A table or collection that is searched. */
@@ -53,8 +56,11 @@ struct target {
     struct mapped_table mapped;
     struct probe *probe;
     size_t probe_count, probe_room;
+    json_t *unlisted; /* by path, class and kind: each such column, with the index of its "probe" */
     json_t *conditions; /* the SQL columns that a "when" needs, with their values in the last row */
     bool is_large, has_candidates, has_anybody, may_hide_rows; /* from the sample */
+    bool has_unlisted;  /* its documents may have fields that the outline lacks */
+    bool is_read_whole; /* so all of them are read, and such fields get further probes */
 };
 
 struct verifier {
@@ -68,7 +74,7 @@ struct verifier {
     json_t *content_types; /* Django's: {"APP_MODEL" or "MODEL": ID} */
     struct target target[TABLES_PER_SAMPLE];
     size_t target_count;
-    const struct target *current; /* the one that is being read */
+    struct target *current; /* the one that is being read */
     bool is_excluding; /* a value that is found belongs to a row that exists, so it is dropped */
     struct dr_str text, folded, id;
 };
@@ -88,6 +94,9 @@ void verify_add_missing(struct verifier *v, json_t *list, json_t *mapped, json_t
 /* Adds the table to v->target, unless there is nothing to look for in it. Appends to the table's
  * "columns" those that only the map names. */
 void verify_add_target(struct verifier *v, const json_t *table, const json_t *mapped);
+/* Adds a probe to the target if the column may hold that kind of value. It borrows the name. */
+void verify_add_probe(struct verifier *v, struct target *t, const json_t *column,
+                      const struct value_kind *kind);
 void verify_target_fini(struct target *t);
 
 /* Counts an item of v->current that holds a value of the probe, in the probe's `others`, `items`
@@ -95,6 +104,15 @@ void verify_target_fini(struct target *t);
  * that the map keeps. Overwrites v->text and v->folded. */
 void verify_count_item(struct verifier *v, struct probe *probe, const json_t *item, const void *id,
                        size_t id_bytes);
+
+/* ---- verify_documents.c ---- */
+
+/* Counts the documents of v->current in its probes, and appends to `gaps` what the store could not
+ * search. May add probes. It walks through what a job would select, which never runs. Blocks. */
+DR_MUST enum dr_code verify_read_documents(struct verifier *v, json_t *gaps, struct dr_err *err);
+/* For a probe that `is_json`. Overwrites v->folded. */
+bool verify_json_contains(struct verifier *v, const struct probe *probe, const char *data,
+                          size_t bytes);
 
 /* ---- verify_sql.c ---- */
 

@@ -102,6 +102,16 @@ static void add_has_at_sign(const struct verifier *v, const struct probe *probe,
     dr_str_add(sql, ", '%2540', '@'), '%40', '@') LIKE '%_@_%'");
 }
 
+/* The same for JSON with a key such as "user_id" or "phone". Overwrites v->text. */
+static void add_has_key(struct verifier *v, const struct probe *probe, struct dr_str *sql)
+{
+    const struct value_kind *kind = probe->kind;
+    char word[DR_GUESS_WORD_BYTES];
+    const char *name = kind->is_id ? dr_guess_singular(kind->of, word) : kind->name;
+    add_column(" OR ", probe->column, dialect_of(v)->lower, sql);
+    dr_str_addf(sql, " LIKE '%%{%%%s%%'", dr_subject_fragment(name, &v->text));
+}
+
 /* Appends a condition for the rows that may hold the people's values. A free column must also look
  * like an id or an address. */
 static void add_candidates(struct verifier *v, const struct target *t, struct dr_str *sql)
@@ -109,14 +119,16 @@ static void add_candidates(struct verifier *v, const struct target *t, struct dr
     dr_str_add(sql, "1 = 0");
     for (size_t i = 0; i < t->probe_count; i++) {
         const struct probe *probe = &t->probe[i];
-        if (probe->id_bytes > 0 && probe->is_binary) {
+        if (probe->is_json) {
+            add_has_key(v, probe, sql);
+        } else if (probe->id_bytes > 0 && probe->is_binary) {
             add_has_id_length(v, probe, sql);
         } else if (probe->id_bytes > 0) {
             add_has_room_for_id(v, probe, sql);
         } else if (probe->is_free) {
             add_has_at_sign(v, probe, sql);
         }
-        dr_str_add(sql, probe->is_free ? " AND (1 = 0" : " OR (1 = 0");
+        dr_str_add(sql, probe->is_free || probe->is_json ? " AND (1 = 0" : " OR (1 = 0");
         add_values(v, probe, sql);
         dr_str_addc(sql, ')');
     }
@@ -201,6 +213,9 @@ static json_t *condition_value(const struct dr_value *cell)
 static bool cell_contains(struct verifier *v, const struct probe *probe,
                           const struct dr_value *cell)
 {
+    if (probe->is_json) {
+        return has_bytes(cell) && verify_json_contains(v, probe, cell->data, cell->len);
+    }
     dr_str_clear(&v->text);
     if (cell->type == DR_V_INT) {
         dr_str_addf(&v->text, "%" PRId64, cell->i);

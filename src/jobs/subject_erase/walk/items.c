@@ -7,6 +7,7 @@
 #include "base/url.h"
 #include "data/warning.h"
 #include "engine/plan/warnings.h"
+#include "jobs/subject_erase/walk/addresses.h"
 #include "jobs/subject_erase/walk/search.h"
 #include "store/description.h"
 
@@ -79,6 +80,13 @@ static json_t *row_of(const struct reading *r, const json_t *fields)
     for (size_t i = 0; i < r->site->names.count; i++) {
         keep_field(r, fields, dr_set_key(&r->site->names, i, nullptr), row);
     }
+    if (r->site->is_person) { /* for contradictions.c */
+        keep_field(r, fields, subject_key_of(r->site), row);
+        for (uint32_t i = 0; i < r->search->map->identity_count; i++) {
+            keep_field(r, fields, r->search->map->identity[i], row);
+        }
+    }
+    subject_addresses_keep(r->search, r->site, fields, row);
     for (size_t n = 0; n <= r->search->map->place_count; n++) { /* a stand-in is not in the map */
         const struct subject_site *site = n > 0 ? r->search->site[n - 1] : r->site;
         const struct dr_subject_place *p = site->place;
@@ -90,6 +98,33 @@ static json_t *row_of(const struct reading *r, const json_t *fields)
         }
     }
     return row;
+}
+
+/* Replaces JSON that a row gives as text because of its size. */
+static void parse_large(json_t **value)
+{
+    const json_t *text = json_object_size(*value) == 1 ? json_object_get(*value, "$json") : nullptr;
+    if (!json_is_string(text)) {
+        return;
+    }
+    json_t *tree =
+        json_loadb(json_string_value(text), json_string_length(text), JSON_ALLOW_NUL, nullptr);
+    if (tree != nullptr) {
+        json_decref(*value);
+        *value = tree;
+    }
+}
+
+json_t *subject_item_json(const struct dr_store_subject *traits, const struct dr_archived_row *row)
+{
+    json_t *item = dr_cell_row_json(row);
+    parse_large(&item);
+    json_t *fields = json_incref(json_object_get(item, traits->fields_member));
+    if (fields != nullptr) {
+        parse_large(&fields);
+        dr_json_put(&item, traits->fields_member, fields);
+    }
+    return item;
 }
 
 json_t *subject_item_fields(const struct dr_store_subject *traits, json_t *item)
@@ -154,6 +189,15 @@ static void name_item(const struct reading *r, const struct dr_archive_item *ite
     }
 }
 
+/* subject_site_see, but the later parts of a large value follow its first. */
+static bool see_part(const struct reading *r, const struct dr_str *id, bool is_first, json_t *kept)
+{
+    if (is_first || r->site->take != nullptr) {
+        return subject_site_see(r->search, r->site, dr_str_text(id), id->len, kept);
+    }
+    return dr_set_has(&r->site->seen.ids, dr_str_text(id), id->len);
+}
+
 static void take_row(const struct reading *r, const struct dr_archived_row *row)
 {
     struct subject_search *s = r->search;
@@ -162,7 +206,7 @@ static void take_row(const struct reading *r, const struct dr_archived_row *row)
         strcmp(row->table->shape.table, site->place->table) != 0) {
         return; /* the contents of a file go with it */
     }
-    DR_AUTO(json) json_t *item = dr_cell_row_json(row);
+    DR_AUTO(json) json_t *item = subject_item_json(site->place->traits, row);
     DR_AUTO(json)
     json_t *fields = subject_item_fields(site->place->traits, item);
     json_t *key = json_object_get(item, site->place->traits->key_field);
@@ -187,12 +231,12 @@ static void take_row(const struct reading *r, const struct dr_archived_row *row)
         (void)subject_site_see(s, site, dr_str_text(&id), id.len, nullptr);
     } else if (is_large) {
         subject_fail(s, DR_REFUSED,
-                     "%s: a document exceeds 2 MiB, so it cannot be searched; exclude it with "
+                     "%s: a document cannot be parsed, so it cannot be searched; exclude it with "
                      "\"when\", and erase it with a job of its own",
                      site->place->where);
     } else if (!is_exact(r, fields)) {
         site->near_misses++;
-    } else if (!is_first || subject_site_see(s, site, dr_str_text(&id), id.len, kept)) {
+    } else if (see_part(r, &id, is_first, kept)) {
         if (is_first && has_names(site)) {
             take_name(r, &(struct dr_item){.key = row->item->key, .key_len = row->item->key_len});
         } else if (!has_names(site)) {

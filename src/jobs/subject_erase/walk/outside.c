@@ -91,7 +91,12 @@ static void add_vacated(struct subject_search *s, const struct dr_subject_lookup
 /* An address that is only written in the person's rows may not be theirs, so it is not sent. */
 static void warn_of_unsent(struct subject_search *s, const struct dr_subject_place *p, json_t *sent)
 {
-    DR_AUTO(json) json_t *unsent = json_copy(s->other_addresses);
+    DR_AUTO(json) json_t *unsent = json_object();
+    DR_JSON_MEMBERS (value, kind, s->other_addresses) {
+        if (strcmp(json_string_value(kind), SUBJECT_ADDRESSES) == 0) {
+            subject_put(s, unsent, value, json_true());
+        }
+    }
     DR_AUTO(str) struct dr_str folded = {};
     bool gets_addresses = false;
     DR_JSON_MEMBERS (name, texts, sent) {

@@ -9,9 +9,11 @@
 #include "data/decision.h"
 #include "data/warning.h"
 #include "engine/privacy/subject/guess.h"
+#include "jobs/subject_erase/walk/contradictions.h"
 #include "jobs/subject_erase/walk/search.h"
 
 constexpr size_t NOTE_BYTES = 300;
+constexpr size_t FORMER_VALUES_MAX = 100; /* each takes a search of its own */
 
 struct mismatch {
     const char *identity; /* a given one that the person's item has with another value, or NULL */
@@ -25,7 +27,9 @@ struct resolver {
     bool *is_refused;
     json_t *repeats; /* [SITE, PERSON, ROW] for each further item of a person, such as a guest */
     json_t *led;     /* `given`, with the keys that leads have found */
+    json_t *former;  /* by the same keys: whether a given value is a second or former one */
     struct mismatch *mismatch; /* for each person */
+    size_t first_mismatch;     /* a position from 1 */
     size_t mismatches;         /* lines whose item has one of their identities with another value */
     size_t reused; /* lines with nothing but a key that was erased before, and has an item again */
     bool has_learned;
@@ -266,6 +270,35 @@ static const char *find_led_identity(const struct dr_subject_place *p, const jso
     return nullptr;
 }
 
+/* Remembers its answers in r->former. */
+static bool is_former(struct resolver *r, const struct subject_site *site, size_t person,
+                      const char *identity)
+{
+    char note[NOTE_BYTES];
+    (void)note_of(person, identity, note);
+    if (json_object_get(r->former, note) == nullptr &&
+        json_object_size(r->former) < FORMER_VALUES_MAX) {
+        const json_t *line = json_array_get(r->given, person);
+        subject_put(r->search, r->former, note,
+                    json_boolean(subject_is_former_value(r->search, site, person, line, identity)));
+    }
+    return dr_json_get_flag(r->former, note);
+}
+
+/* A given identity that the person's own item has with another value, or NULL. */
+static const char *find_mismatch(struct resolver *r, const struct subject_site *site, size_t person)
+{
+    const json_t *line = json_array_get(r->given, person);
+    DR_JSON_MEMBERS (identity, value, line) {
+        if (subject_item_contradicts(r->search, site, person, identity, json_string_value(value)) &&
+            !is_former(r, site, person, identity)) {
+            return identity;
+        }
+    }
+    const bool has_only_key = site->place->lookup_count == 1;
+    return has_only_key ? find_led_identity(site->place, line) : nullptr;
+}
+
 static void find_mismatches(struct resolver *r, const struct subject_site *people)
 {
     struct subject_search *s = r->search;
@@ -276,12 +309,7 @@ static void find_mismatches(struct resolver *r, const struct subject_site *peopl
         r->mismatch[n] = (struct mismatch){};
         if (people->own[n] != 0 && !is_masked &&
             json_object_size(json_array_get(r->given, n)) > 1) {
-            r->mismatch[n].identity =
-                find_contradiction(s, people, json_array_get(people->rows, people->own[n] - 1), n);
-            if (people->place->lookup_count == 1) { /* the item has nothing but its key */
-                r->mismatch[n].identity =
-                    find_led_identity(people->place, json_array_get(r->given, n));
-            }
+            r->mismatch[n].identity = find_mismatch(r, people, n);
         }
         is_any |= r->mismatch[n].identity != nullptr && subject_key_lookup(people) != nullptr;
     }
@@ -356,7 +384,9 @@ static void check_given(struct resolver *r, const struct subject_site *site)
                 s->site[i]->is_person && s->site[i]->own[person] != 0 &&
                 (s->site[i]->place->lookup_count > 1 || json_is_true(s->site[i]->place->people));
         }
-        r->mismatches++;
+        if (r->mismatches++ == 0) {
+            r->first_mismatch = person + 1;
+        }
         r->is_refused[person] =
             r->is_refused[person] || is_on_record || items > 1 || (m->is_used && !m->is_own);
         r->has_conflict |= r->is_refused[person];
@@ -649,10 +679,11 @@ static void report(const struct resolver *r)
     }
     if (r->mismatches > 0) {
         dr_require_decision(
-            s->warnings, DR_LOSS_DOUBTFUL_PERSON, "partial-match", nullptr,
-            "the person's own item has only some of the given identifiers, so check "
-            "that it is the right person; people for whom that is so: %zu",
-            r->mismatches);
+            s->warnings, DR_LOSS_DOUBTFUL_PERSON, SUBJECT_PARTIAL_MATCH, nullptr,
+            "the identifiers of person %zu contradict each other, because the item that one of "
+            "them finds has a different value for another, so check that it is the right person "
+            "(people for whom that is so: %zu)",
+            r->first_mismatch, r->mismatches);
     }
     if (json_object_size(r->doubted) > 0) {
         dr_warn(s->warnings, DR_WARN_NOT_SEARCHED,
@@ -670,6 +701,7 @@ void subject_people_resolve(struct subject_search *s)
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
         if (s->site[i]->is_person) {
             sites++;
+            subject_contradictions_prepare(s, s->site[i]);
             s->site[i]->own = dr_calloc(count + 1, sizeof(size_t));
         }
     }
@@ -680,6 +712,7 @@ void subject_people_resolve(struct subject_search *s)
                          .given = s->people,
                          .doubted = json_object(),
                          .repeats = json_array(),
+                         .former = json_object(),
                          .led = json_deep_copy(s->people),
                          .mismatch = dr_calloc(count, sizeof *r.mismatch),
                          .is_refused = dr_calloc(count, sizeof *r.is_refused)};
@@ -697,6 +730,7 @@ void subject_people_resolve(struct subject_search *s)
         forget_asked(s, s->site[i]);
     }
     json_decref(r.doubted);
+    json_decref(r.former);
     json_decref(r.led);
     json_decref(r.repeats);
     dr_free(r.mismatch);

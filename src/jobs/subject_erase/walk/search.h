@@ -426,6 +426,8 @@ void subject_check_stems(struct subject_search *s, const struct dr_subject_looku
  * as third parties, and keeps the answer in s->shared_values. NULL if the paths are unique. */
 const json_t *subject_shared_values(struct subject_search *s, struct subject_site *source,
                                     const char *const *path, uint32_t count);
+/* Otherwise all of its values that need not be unique count as shared. */
+bool subject_can_ask_for_owners(const struct subject_site *source);
 /* Whether both read the same table, collection or space of keys. */
 bool subject_share_items(const struct subject_site *a, const struct subject_site *b);
 /* Runs a lookup backwards. Sets `found` to those of the `items`, {NAME: ROW or KEY}, that it finds
@@ -685,6 +687,8 @@ struct subject_visitor {
 DR_MUST enum dr_code subject_items_scan(const struct dr_store_subject *traits, const char *url,
                                         const struct dr_subject_scan *scan,
                                         const struct subject_visitor *visitor, struct dr_err *err);
+/* dr_cell_row_json, which also parses large documents. */
+json_t *subject_item_json(const struct dr_store_subject *traits, const struct dr_archived_row *row);
 /* The fields of a decoded item and its key, as a map names them. Release it. */
 json_t *subject_item_fields(const struct dr_store_subject *traits, json_t *item);
 /* Adds the items of the site's values to it, and marks their people in s->is_found. Sets

@@ -28,6 +28,7 @@ struct dr_subject_scan {
         json_t *values; /* {FOLDED TEXT: TEXT}; NULL: any */
         bool is_id;     /* the field equals the value */
     } *probe;
+    bool needs_all; /* the probes only serve to report fields that cannot be read */
 };
 
 const char *dr_subject_text(const struct dr_subject_selection *sel, size_t n, uint32_t term);

@@ -81,6 +81,7 @@ struct probe {
     const char *const *path;
     uint32_t count;
     json_t *taken;
+    const json_t *asked; /* the combinations that may be taken */
 };
 
 /* An address that somebody has only claimed is not theirs. */
@@ -109,45 +110,103 @@ static void take_item(void *arg, json_t *row, const char *id, size_t bytes)
     if (is_own || is_unconfirmed(p, row)) {
         return;
     }
-    subject_combine(p->search, row, p->path, p->count, p->taken);
+    DR_AUTO(json) json_t *theirs = json_object();
+    subject_combine(p->search, row, p->path, p->count, theirs);
+    DR_JSON_MEMBERS (value, tuple, theirs) {
+        if (json_object_get(p->asked, value) != nullptr) {
+            subject_put(p->search, p->taken, value, json_incref(tuple));
+        }
+    }
     if (t != nullptr && elements == nullptr) {
         subject_note_third_party(p->search, t, row, id, bytes);
     }
 }
 
-/* Adds to p.taken what other items of the source have in common with one of `items`. Keys and
- * objects cannot be searched by their contents. Also adds placeholders, and what an erasure that
- * can be undone has shared. Notes the other rows as third parties. */
-static void probe(struct probe p, const json_t *items)
+static void combine_each(struct subject_search *s, const json_t *items, const char *const *path,
+                         uint32_t count, json_t *set)
+{
+    DR_JSON_EACH (item, items) {
+        subject_combine(s, item, path, count, set);
+    }
+}
+
+/* Shows take_item the items that have the values of one of `items`. */
+static void ask_by_fields(struct probe *p, const json_t *items)
 {
     struct dr_subject_term term[DR_KEY_PARTS_MAX];
-    struct dr_subject_place place = *p.source->place;
-    struct dr_subject_lookup lookup = {.source = p.source->place, .term = term};
-    DR_AUTO(json) json_t *asked = json_object();
-    const char *id;
-    json_t *tuple;
-    void *next;
-    for (; lookup.term_count < p.count; lookup.term_count++) {
-        const char *path = p.path[lookup.term_count];
+    struct dr_subject_place place = *p->source->place;
+    struct dr_subject_lookup lookup = {.source = p->source->place, .term = term};
+    for (; lookup.term_count < p->count; lookup.term_count++) {
+        const char *path = p->path[lookup.term_count];
         term[lookup.term_count] = (struct dr_subject_term){
             .field = path, .where = place.where, .piece_count = 1, .piece = {{path, true}}};
     }
     place.lookup = &lookup;
     place.lookup_count = 1;
-    if (place.traits->finds_by[DR_SUBJECT_BY_FIELDS]) {
-        subject_site_stand_in(p.search, p.source, &place, items, take_item, &p);
-    }
-    for (size_t i = 0; i < json_array_size(items); i++) {
-        subject_combine(p.search, json_array_get(items, i), p.path, p.count, asked);
-    }
-    json_object_foreach_safe(p.taken, next, id, tuple)
-    {
-        if (json_object_get(asked, id) == nullptr) { /* another entry of a stranger's list */
-            (void)json_object_del(p.taken, id);
+    subject_site_stand_in(p->search, p->source, &place, items, take_item, p);
+}
+
+/* The pattern for the keys that the lookup finds for anybody. In the arena. */
+static const char *widen_template(struct subject_search *s, const struct dr_subject_lookup *l)
+{
+    DR_AUTO(str) struct dr_str pattern = {};
+    for (uint32_t i = 0; i < l->term->piece_count; i++) {
+        const struct dr_subject_piece *piece = &l->term->piece[i];
+        if (piece->is_reference) {
+            dr_str_addc(&pattern, '*');
+            continue;
+        }
+        for (const char *at = piece->text; *at != '\0'; at++) {
+            if (l->by != DR_SUBJECT_BY_PATTERN && strchr("*?[]\\", *at) != nullptr) {
+                dr_str_addc(&pattern, '\\');
+            }
+            dr_str_addc(&pattern, *at);
         }
     }
-    json_object_foreach(asked, id, tuple)
-    {
+    return dr_arena_strdup(s->arena, dr_str_text(&pattern));
+}
+
+/* Keys cannot be searched by their contents, so this shows take_item everybody's. */
+static void ask_by_patterns(struct probe *p)
+{
+    struct dr_subject_place place = *p->source->place;
+    DR_AUTO(free) struct dr_subject_term *term = dr_calloc(place.lookup_count, sizeof *term);
+    DR_AUTO(free) struct dr_subject_lookup *lookup = dr_calloc(place.lookup_count, sizeof *lookup);
+    for (uint32_t i = 0; i < place.lookup_count; i++) {
+        term[i] =
+            (struct dr_subject_term){.where = place.where,
+                                     .piece_count = 1,
+                                     .piece = {{widen_template(p->search, &place.lookup[i])}}};
+        lookup[i] = (struct dr_subject_lookup){
+            .by = DR_SUBJECT_BY_PATTERN, .term_count = 1, .term = &term[i]};
+    }
+    place.lookup = lookup;
+    DR_AUTO(json) json_t *anybody = json_pack("[{}]");
+    subject_site_stand_in(p->search, p->source, &place, anybody, take_item, p);
+}
+
+/* Asking a bucket would mean reading everybody's objects. */
+bool subject_can_ask_for_owners(const struct subject_site *source)
+{
+    const bool *finds_by = source->place->traits->finds_by;
+    return finds_by[DR_SUBJECT_BY_FIELDS] || finds_by[DR_SUBJECT_BY_PATTERN];
+}
+
+/* Adds to p.taken what other items of the source have in common with one of `items`, if it can be
+ * asked. Also adds placeholders, and what an erasure that can be undone has shared. Notes the other
+ * rows as third parties. */
+static void probe(struct probe p, const json_t *items)
+{
+    const bool *finds_by = p.source->place->traits->finds_by;
+    DR_AUTO(json) json_t *asked = json_object();
+    combine_each(p.search, items, p.path, p.count, asked);
+    p.asked = asked;
+    if (finds_by[DR_SUBJECT_BY_FIELDS]) {
+        ask_by_fields(&p, items);
+    } else if (finds_by[DR_SUBJECT_BY_PATTERN] && json_object_size(asked) > 0) {
+        ask_by_patterns(&p);
+    }
+    DR_JSON_MEMBERS (id, tuple, asked) {
         if (subject_is_placeholder(id)) {
             subject_put(p.search, p.taken, id, json_true());
         }
@@ -157,7 +216,7 @@ static void probe(struct probe p, const json_t *items)
 
 static bool is_unique(const struct subject_site *source, const char *const *path, uint32_t count)
 {
-    const char *key = subject_key_of(source) != nullptr ? subject_key_of(source) : "id";
+    const char *key = subject_key_of(source) != nullptr ? subject_key_of(source) : "key";
     for (uint32_t i = 0; source->table == nullptr && i < count; i++) {
         if (strcmp(path[i], key) == 0) {
             return true;
@@ -189,7 +248,10 @@ const json_t *subject_shared_values(struct subject_search *s, struct subject_sit
             subject_push(s, items, json_pack("{s:O}", path[0], known));
         }
         if (subject_have(s, items != nullptr)) {
-            probe((struct probe){s, source, path, count, taken}, items);
+            probe((struct probe){s, source, path, count, .taken = taken}, items);
+        }
+        if (!subject_can_ask_for_owners(source)) { /* so anybody may have them */
+            combine_each(s, items, path, count, taken);
         }
         (void)json_object_update(taken, json_object_get(s->archived_shared, name.data));
         subject_put(s, s->shared_values, name.data, taken);
@@ -287,7 +349,7 @@ static void ask_source(struct inversion *v, struct subject_site *source, uint32_
             }
         }
     }
-    probe((struct probe){s, source, v->path, count, taken}, unknown);
+    probe((struct probe){s, source, v->path, count, .taken = taken}, unknown);
     json_object_foreach(taken, id, item)
     {
         (void)json_object_update(found, json_object_get(wanted, id));
@@ -382,7 +444,7 @@ void subject_drop_taken(struct subject_search *s, const struct subject_site *sou
     DR_AUTO(json) json_t *taken = json_object();
     DR_AUTO(json) json_t *rest = json_array();
     if (subject_have(s, items != nullptr)) {
-        probe((struct probe){s, source, &field, 1, taken}, items);
+        probe((struct probe){s, source, &field, 1, .taken = taken}, items);
     }
     for (size_t i = 0; i < json_array_size(values); i++) {
         if (json_object_get(taken, json_string_value(json_array_get(values, i))) == nullptr) {

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Notes what only the people's rows can tell, before an erasure removes them: which personal rows
- * outside the map they refer to or are mentioned by (s->left_parents, as rows of "still_found"),
- * and which further addresses they hold (the keys of s->other_addresses). Neither is ever erased.
- * The search's thread. */
+ * outside the map they refer to or are mentioned by (s->left_parents, as rows of "still_found").
+ * These are never erased. addresses.c does the same for further addresses. The search's thread. */
 #include <string.h>
 
 #include "base/unicode.h"
 #include "base/words.h"
 #include "data/warning.h"
 #include "engine/privacy/subject/guess.h"
+#include "jobs/subject_erase/walk/addresses.h"
 #include "jobs/subject_erase/walk/search.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/table/outline.h"
@@ -113,12 +113,7 @@ static void trace(struct subject_search *s, struct subject_site *site, const cha
 static void choose_columns(struct subject_search *s, struct subject_site *site)
 {
     const struct dr_sql_table *t = site->table;
-    for (uint32_t i = 0; i < t->column_count; i++) {
-        if (t->column[i].logical == DR_LOGICAL_TEXT &&
-            dr_guess_is_own_address(t->listed_name, t->column[i].name, site->is_person)) {
-            trace(s, site, t->column[i].name, SUBJECT_TRACE_ADDRESS);
-        }
-    }
+    subject_addresses_choose(s, site);
     for (uint32_t i = 0; subject_ok(s) && i < t->foreign_key_count; i++) {
         const struct dr_sql_foreign_key *k = &t->foreign_key[i];
         const bool is_traced = leaves_map(s, site, k) && has_personal_parent(s, site, k);
@@ -184,6 +179,7 @@ struct sieve {
     json_t *values; /* as subject_combine makes them; it loses those of other people's items */
     bool is_folded;
     const char *confirmed_by; /* a row without it does not count; or NULL */
+    const char *owner;        /* nor does one without a value there; or NULL */
 };
 
 static void drop_others(void *arg, json_t *row, const char *id, size_t bytes)
@@ -193,7 +189,9 @@ static void drop_others(void *arg, json_t *row, const char *id, size_t bytes)
                                   : dr_set_has(&v->site->seen.ids, id, bytes)) {
         return;
     }
-    if (!subject_is_confirmed(row, v->confirmed_by)) {
+    const bool lacks_owner =
+        v->owner != nullptr && subject_join(v->search, row, &v->owner, 1)[0] == '\0';
+    if (lacks_owner || !subject_is_confirmed(row, v->confirmed_by)) {
         return;
     }
     json_t *theirs = json_object(), *ignored;
@@ -353,139 +351,53 @@ static void note_mentions(struct subject_search *s, const struct subject_link *l
             l->table->listed_name, last_column(k), m.column, m.count);
 }
 
-/* ---- addresses ---- */
+/* ---- texts that somebody else has too ---- */
 
-static bool has_addresses(const struct subject_site *site, const char *column)
+/* Compares the sieve's only column with its values, whatever their case. */
+static void sift_texts(struct sieve v)
 {
-    return dr_set_get(&site->traced, column, strlen(column)) == SUBJECT_TRACE_ADDRESS;
-}
-
-static void add_address(struct subject_search *s, const char *text)
-{
-    DR_AUTO(str) struct dr_str folded = {};
-    if (text != nullptr && strchr(text, '@') != nullptr && !subject_is_mask(s, text)) {
-        dr_unicode_fold(text, strlen(text), &folded);
-        subject_put(s, s->other_addresses, dr_str_text(&folded), json_true());
+    struct dr_subject_term term = {.field = v.column[0],
+                                   .where = v.site->place->where,
+                                   .ignores_case = true,
+                                   .piece_count = 1,
+                                   .piece = {{"address", true}}};
+    struct dr_subject_lookup lookup = {.source = v.site->place, .term_count = 1, .term = &term};
+    struct dr_subject_place place = *v.site->place;
+    DR_AUTO(json) json_t *items = json_array();
+    DR_JSON_MEMBERS (text, ignored, v.values) {
+        subject_push(v.search, items, json_pack("{s:s}", "address", text));
     }
-}
-
-/* Adds the addresses of the rows whose `field` has a person's key, and of archived rows. A guest's
- * comment on the person's post has none. NULL: of all rows. */
-static void add_addresses(struct subject_search *s, const struct subject_site *site,
-                          const char *field, const json_t *keys)
-{
-    for (size_t n = 0; n < site->traced.count; n++) {
-        const char *name = dr_set_key(&site->traced, n, nullptr);
-        const json_t *archived = has_addresses(site, name) ? recall(s, site, name) : nullptr;
-        for (size_t i = 0; i < json_array_size(archived); i++) {
-            add_address(s, json_string_value(json_array_get(archived, i)));
-        }
-        for (size_t i = 0; has_addresses(site, name) && i < json_array_size(site->rows); i++) {
-            const json_t *row = json_array_get(site->rows, i);
-            const char *key = field != nullptr ? dr_json_get_text(row, field) : nullptr;
-            if (field == nullptr || (key != nullptr && json_object_get(keys, key) != nullptr)) {
-                add_address(s, dr_json_get_text(row, name));
-            }
-        }
-    }
-}
-
-static void add_addresses_of(struct subject_search *s, const struct subject_site *people)
-{
-    const char *key = dr_or_empty(subject_key_of(people));
-    DR_AUTO(json) json_t *keys = json_object();
-    for (size_t i = 0; i < people->absent.count; i++) {
-        subject_put(s, keys, dr_set_key(&people->absent, i, nullptr), json_true());
-    }
-    for (size_t i = 0; i < json_array_size(people->rows); i++) {
-        subject_combine(s, json_array_get(people->rows, i), &key, 1, keys);
-    }
-    add_addresses(s, people, nullptr, nullptr);
-    for (size_t i = 0; i < s->site_count; i++) {
-        const char *field =
-            s->site[i]->traced.count > 0 ? subject_account_field(s, s->site[i], people) : nullptr;
-        if (field != nullptr) {
-            add_addresses(s, s->site[i], field, keys);
-        }
-    }
-    for (size_t i = 0; i < s->link_count; i++) {
-        const struct subject_link *l = s->link[i];
-        if (l->parent == people && l->child != nullptr &&
-            strcasecmp(l->key->parent_column[0], key) == 0 &&
-            !dr_guess_is_mention(last_column(l->key))) {
-            add_addresses(s, l->child, l->key->child_column[0], keys);
-        }
+    place.lookup = &lookup;
+    place.lookup_count = 1;
+    if (json_array_size(items) > 0) {
+        subject_site_stand_in(v.search, v.site, &place, items, drop_others, &v);
     }
 }
 
 void subject_drop_taken_texts(struct subject_search *s, const struct subject_site *site,
                               const char *field, const char *confirmed_by, json_t *folded)
 {
-    struct dr_subject_term term = {.field = field,
-                                   .where = site->place->where,
-                                   .ignores_case = true,
-                                   .piece_count = 1,
-                                   .piece = {{"address", true}}};
-    struct dr_subject_lookup lookup = {.source = site->place, .term_count = 1, .term = &term};
-    struct dr_subject_place place = *site->place;
-    struct sieve v = {s, site, &field, 1, folded, true, confirmed_by};
-    json_t *items = json_array(), *ignored;
-    const char *text;
-    json_object_foreach(folded, text, ignored)
-    {
-        subject_push(s, items, json_pack("{s:s}", "address", text));
-    }
-    place.lookup = &lookup;
-    place.lookup_count = 1;
-    if (json_array_size(items) > 0) {
-        subject_site_stand_in(s, site, &place, items, drop_others, &v);
-    }
-    json_decref(items);
+    sift_texts((struct sieve){s, site, &field, 1, folded, true, .confirmed_by = confirmed_by});
 }
 
-/* The people's identities are searched for anyway. */
-static void drop_identities(struct subject_search *s)
+void subject_drop_owned_texts(struct subject_search *s, const struct subject_site *site,
+                              const char *field, const char *owner, json_t *folded)
 {
-    DR_AUTO(json) json_t *texts = json_array();
-    DR_AUTO(str) struct dr_str folded = {};
-    for (uint32_t i = 0; i < s->map->identity_count; i++) {
-        subject_extract(s, s->people, s->map->identity[i], texts);
+    if (!subject_ok(s)) {
+        return;
     }
-    for (size_t i = 0; i < json_array_size(texts); i++) {
-        dr_unicode_fold(json_string_value(json_array_get(texts, i)),
-                        json_string_length(json_array_get(texts, i)), &folded);
-        (void)json_object_del(s->other_addresses, dr_str_text(&folded));
-    }
-    DR_JSON_MEMBERS (taken, ignored, s->taken_identities) {
-        (void)json_object_del(s->other_addresses, taken);
-    }
-}
-
-static void drop_accounts(struct subject_search *s, const struct subject_site *site)
-{
-    const struct dr_sql_table *t = site->table;
-    for (uint32_t i = 0; t != nullptr && i < t->column_count; i++) {
-        const char *name = t->column[i].name;
-        if (has_addresses(site, name) &&
-            (site->is_person || dr_guess_is_further_address(t->listed_name, name))) {
-            subject_drop_taken_texts(s, site, name, nullptr, s->other_addresses);
-        }
-    }
-    for (uint32_t i = 0; site->is_person && i < site->place->lookup_count; i++) {
-        const struct dr_subject_term *term = subject_identity_term(&site->place->lookup[i]);
-        if (term != nullptr && dr_outline_has_word(term->piece[0].text, "email mail") &&
-            !has_addresses(site, term->field)) {
-            subject_drop_taken_texts(s, site, term->field, nullptr, s->other_addresses);
-        }
+    sift_texts((struct sieve){s, site, &field, 1, folded, true, .owner = owner});
+    if (s->rc == DR_BUSY || s->rc == DR_UNREACHABLE) {
+        s->rc = DR_OK;
     }
 }
 
 void subject_traces_follow(struct subject_search *s)
 {
     json_decref(s->left_parents);
-    json_decref(s->other_addresses);
+
     s->left_parents = json_array();
-    s->other_addresses = json_object();
+
     for (size_t i = 0; subject_ok(s) && i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
         for (size_t n = 0; n < site->traced.count; n++) {
@@ -495,17 +407,11 @@ void subject_traces_follow(struct subject_search *s)
                 note_parents(s, site, traced_key(site, n));
             }
         }
-        if (site->is_person) {
-            add_addresses_of(s, site);
-        }
     }
     for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
         if (s->link[i]->personal.count > 0) {
             note_mentions(s, s->link[i]);
         }
     }
-    drop_identities(s);
-    for (size_t i = 0; subject_ok(s) && i < s->site_count; i++) {
-        drop_accounts(s, s->site[i]);
-    }
+    subject_addresses_follow(s);
 }

@@ -142,6 +142,19 @@ static void add_items(struct maker *m, const json_t *items)
     }
 }
 
+/* A replay repeats what was decided earlier, so it only leaves such values out. */
+static void refuse_unchecked(const struct maker *m, const struct subject_site *source)
+{
+    if (json_object_size(m->shared) == 0 || subject_can_ask_for_owners(source) ||
+        m->site->sharing != DR_SUBJECT_UNDECIDED || m->search->known != nullptr) {
+        return;
+    }
+    subject_fail(m->search, DR_REFUSED,
+                 "%s: drover cannot check whether somebody else has the same %s.%s; give this "
+                 "entry \"shared: erase\" if such a value is one person's, or \"shared: keep\"",
+                 m->lookup->term->where, source->name, m->path[0]);
+}
+
 /* Adds the values of the source's items, without those that others share. Asks the source's store
  * for those. May set site->is_searched. */
 static void add_source(struct maker *m, struct subject_site *source)
@@ -149,6 +162,7 @@ static void add_source(struct maker *m, struct subject_site *source)
     const json_t *items = subject_source_items(source);
     if (m->site->sharing != DR_SUBJECT_SHARED_ERASE) {
         m->shared = subject_shared_values(m->search, source, m->path, m->path_count);
+        refuse_unchecked(m, source);
     }
     add_items(m, items);
     add_absent(m, source);
