@@ -178,12 +178,14 @@ def every_field_of_every_document_is_searched(shop):
             155: {"filler": "x" * 2_200_000, "e": email(4)}}
     shop.documents.insert("shop", "logs", [{"_id": n, "n": n, **rare.get(n, {})} for n in range(300)])
     shop.documents.insert("shop", "members", [
-        {"_id": 4, "email": email(4), "logins": [{"at": "ann@second.example"}], "friends": ["eve@x.example"]}])
+        {"_id": 4, "email": email(4), "logins": [{"at": "ann@second.example"}], "friends": ["eve@x.example"],
+         "story": "y" * 2_200_000}])
     write_map(shop, "  members: {store: docs, database: shop, people: true, find: [{email: email}, {_id: id}]}",
               "[email, id]")
     try:
         shop.review()
         shop.run("subject", "export", "id=4", "email=bob@x.example", code=REFUSED)
+        assert len(json.loads(shop.run("subject", "export", "id=4"))["places"][0]["items"][0]["story"]) == 2_200_000
         run_to_the_end(shop, "subject", "erase", "id=4")
     finally:
         for name in "logs", "members":
@@ -695,7 +697,7 @@ def only_the_matching_elements_are_masked(shop):
 
     # By a replay.
     shop.documents.insert("shop", "threads", [thread(3)])
-    shop.run("subject", "replay", "--yes")
+    shop.run("subject", "replay", "--since", "2020-01-01", "--yes")
     assert stored(3) == thread(3, 14)
     assert not [name for name in traces(shop, 14) if ".db" in name], traces(shop, 14)
 

@@ -65,7 +65,7 @@ static json_t *describe_group(struct subject_search *s, const struct subject_sit
     const char *table = subject_record_table(s, site);
     return json_pack("{s:s, s:s, s:o, s:I}", "store", site->place->store, "table",
                      table != nullptr ? table : site->name, "sites", numbers, "items",
-                     (json_int_t)(ids.count + unread));
+                     (json_int_t)ids.count + (json_int_t)unread);
 }
 
 json_t *subject_list_sources(struct subject_search *s)

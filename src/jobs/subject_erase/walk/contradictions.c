@@ -76,9 +76,10 @@ static bool have_same_form(const char *a, const char *b)
 static void guess_values(struct subject_search *s, const struct subject_site *site,
                          const json_t *row, const char *identity, const char *given, json_t *texts)
 {
-    const char *field = site->table != nullptr ? guess_column(site, identity) : identity;
-    if (field != nullptr) {
-        subject_extract(s, row, field, texts);
+    if (site->table == nullptr) {
+        subject_extract(s, row, identity, texts);
+    } else if (guess_column(site, identity) != nullptr) {
+        subject_extract(s, row, guess_column(site, identity), texts);
     }
     if (json_array_size(texts) == 0 && subject_key_of(site) != nullptr &&
         names_key(s, site, identity)) {
@@ -222,7 +223,7 @@ void subject_guard_people(struct subject_search *s, const json_t *request)
     }
     dr_decisions_mark(s->warnings, request);
     for (const struct dr_warning *w = dr_warnings_first(s->warnings); w != nullptr; w = w->next) {
-        if (!dr_decision_is_open(w) || w->code != (enum dr_warning_code)DR_LOSS_DOUBTFUL_PERSON) {
+        if (!dr_decision_is_open(w) || (int)w->code != (int)DR_LOSS_DOUBTFUL_PERSON) {
             continue;
         }
         if (s->wants_items || strcmp(w->accept, SUBJECT_PARTIAL_MATCH) == 0) {
