@@ -11,6 +11,7 @@
 #include "engine/queue/erasures.h"
 #include "jobs/subject_erase/kind_private.h"
 #include "sql/table/outline.h"
+#include "sql/table/rowid.h"
 
 struct walk {
     struct subject_search *search; /* for nobody: it gives the sites and their tables */
@@ -47,26 +48,23 @@ static bool has_chosen_key(const struct subject_site *site)
 
 /* ---- SQL ---- */
 
-/* Without AUTOINCREMENT, SQLite gives the key of the newest row out again once that is deleted. */
+/* A row that stays keeps its key from being given out again. */
 static enum dr_code check_key_lasts(const struct subject_site *site, bool *lasts_out,
                                     struct dr_err *err)
 {
     const struct dr_sql_table *t = site->table;
-    const struct dr_sql_column *key = t->key.count == 1 ? &t->column[t->key.at[0]] : nullptr;
-    if (site->action != DR_SUBJECT_DELETE) {
-        *lasts_out = true;
+    *lasts_out = site->action != DR_SUBJECT_DELETE;
+    if (*lasts_out || t->key.count != 1) {
         return DR_OK;
     }
-    if (key == nullptr || t->dialect != DR_SQL_SQLITE ||
-        !(key->is_rowid || strcasecmp(key->type, "INTEGER") == 0)) {
-        *lasts_out = key != nullptr && (key->logical != DR_LOGICAL_TEXT || !has_chosen_key(site));
-        return DR_OK;
-    }
-    const struct dr_value name = {.type = DR_V_TEXT, .data = t->name, .len = strlen(t->name)};
-    return dr_sqldb_value(site->db,
-                          "SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = ? COLLATE "
-                          "NOCASE AND sql LIKE '%AUTOINCREMENT%'",
-                          &name, 1, nullptr, &(struct dr_value){}, lasts_out, err);
+    bool is_reused = false;
+    DR_TRY(dr_sql_table_reuses_keys(site->db, t, &is_reused, err));
+    const struct dr_sql_column *key = &t->column[t->key.at[0]];
+    const bool is_chosen =
+        key->logical == DR_LOGICAL_TEXT &&
+        (has_chosen_key(site) || !dr_outline_has_word(key->name, "id uid uuid guid"));
+    *lasts_out = !is_reused && !is_chosen;
+    return DR_OK;
 }
 
 /* Has the walk read the columns with the time of a row's creation. */
