@@ -216,6 +216,7 @@ static void add_certificate(struct dr_plan *p, struct subject_erasure *e, size_t
                     : json_incref(e->job));
     (void)json_object_set(command, "tier_rows", e->tier_rows);
     dr_json_put(&command, "searches", json_integer((json_int_t)searches));
+    dr_json_put(&command, "sources", subject_list_sources(s));
     dr_json_put(&command, SUBJECT_KEY_PARENTS, json_incref(s->left_parents));
     dr_json_put(&command, SUBJECT_KEY_COPIES, json_incref(s->left_copies));
     dr_json_put(&command, SUBJECT_KEY_UNSEARCHED, json_incref(s->unsearched));

@@ -217,8 +217,7 @@ def older_archives_do_not_bring_the_person_back(site):
     job = shop.vault.folder / "job.json"
     job.write_text(json.dumps({"kind": "archive.restore", "operation": items}))
     assert len(shop.json("plan", job, "--sample", 5)["sample"]["rows"]) == 1
-    counts = shop.json("restore", items, "--key", 1, "--yes")["items"]
-    assert (counts["done"], counts["left_out"]) == (0, 1)
+    shop.json("restore", items, "--key", 1, "--yes", code=NOT_FOUND)
 
     # So does each rollback, also a repeated one.
     assert shop.json("rollback", orders, "--dry-run")["items"]["left_out"] == 1
@@ -366,7 +365,7 @@ def redis_keys_stay_away_and_are_replayed(site):
         assert shop.json("rollback", old, "--yes")["items"]["left_out"] == 1
         assert sorted(redis.client.keys()) == others
         redis.many(("SET", key, MARK) for key in hers)  # only this store is restored
-        shop.replay()
+        shop.replay("--since", "2020-01-01")
         assert sorted(redis.client.keys()) == others and not shop.vault.leaks()
 
 
@@ -502,7 +501,7 @@ def a_restored_person_of_a_list_is_no_longer_erased(site):
     assert ids(shop, "items") == [4, 5]
     shutil.copy(backup, shop.db.folder)
     bobs = {row for row in shop.contents() if MARK not in row}
-    shop.replay()
+    shop.replay("--since", "2020-01-01")
     assert not shop.marked() and bobs <= set(shop.contents())
 
 
