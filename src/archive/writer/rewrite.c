@@ -188,6 +188,11 @@ const char *dr_archive_rewriter_context(const struct dr_archive_rewriter *w)
     return w->segment.context == nullptr ? "" : w->segment.context;
 }
 
+bool dr_archive_rewriter_is_settled(const struct dr_archive_rewriter *w, uint64_t n)
+{
+    return n < w->segment.summary.frames && w->segment.entry[n].is_note_certain;
+}
+
 /* ---- frames ---- */
 
 static struct dr_archive_item *items_of(const struct dr_archive_rewriter *w)

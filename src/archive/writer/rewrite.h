@@ -19,9 +19,11 @@ DR_MUST enum dr_code dr_archive_rewriter_open(const struct dr_archive_location *
 void dr_archive_rewriter_close(struct dr_archive_rewriter *w); /* accepts NULL */
 DR_DEFINE_AUTO(rewriter, struct dr_archive_rewriter *, dr_archive_rewriter_close)
 const char *dr_archive_rewriter_context(const struct dr_archive_rewriter *w);
+/* Whether a note says for certain what became of the frame's items. */
+bool dr_archive_rewriter_is_settled(const struct dr_archive_rewriter *w, uint64_t n);
 
 /* Gives items other keys and values, and sets `is_erased` in those that stand for no row any more.
- * Returns whether it has changed any. */
+ * Their outcomes are unknown to it. Returns whether it has changed any. */
 typedef bool (*dr_archive_editor)(void *arg, struct dr_archive_item *item, uint64_t count);
 /* Each frame at most once. Durable. DR_CORRUPT if it is damaged, and DR_UNSUPPORTED in format 1. */
 DR_MUST enum dr_code dr_archive_rewrite_frame(struct dr_archive_rewriter *w, uint64_t n,

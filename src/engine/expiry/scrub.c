@@ -39,6 +39,7 @@ struct scrubber {
     struct dr_rows_sieve sieve;
     struct dr_archive_rewriter *rewriter;
     uint64_t frame; /* that the changes belong to */
+    bool is_family; /* that frame is of a purge with children */
     struct change *change;
     size_t change_count, change_room;
     struct dr_arena *arena; /* has their values */
@@ -46,9 +47,27 @@ struct scrubber {
 
 /* ---- frames ---- */
 
+/* The description of a family's frame quotes sample rows, which tell whether it has committed. */
+static void drop_witnesses(const struct scrubber *s, struct dr_archive_item *first)
+{
+    DR_AUTO(json) json_t *description = dr_json_parse_stored(first->key, first->key_len);
+    if (description == nullptr || !dr_archive_rewriter_is_settled(s->rewriter, s->frame)) {
+        return;
+    }
+    (void)json_array_clear(json_object_get(description, "witnesses"));
+    DR_AUTO(free) char *text = dr_json_text_in_order(description);
+    if (text != nullptr) {
+        first->key = dr_arena_strdup(s->arena, text);
+        first->key_len = (uint32_t)strlen(text);
+    }
+}
+
 static bool apply_changes(void *arg, struct dr_archive_item *item, uint64_t count)
 {
     const struct scrubber *s = arg;
+    if (s->is_family) {
+        drop_witnesses(s, &item[0]);
+    }
     for (const struct change *c = s->change; c < s->change + s->change_count; c++) {
         struct dr_archive_item *own = &item[c->item];
         own->is_erased = c->is_erased;
@@ -102,11 +121,12 @@ static void add_change(struct scrubber *s, const struct dr_archived_row *row, bo
 {
     const bool is_keyless =
         row->table->kind == DR_ARCHIVED_SQL_ROW && row->table->shape.key.count == 0;
+    s->is_family = is_of_family(row);
     DR_ARRAY_GROW(s->change, s->change_count, s->change_room);
     s->change[s->change_count++] =
         (struct change){.item = row->position.item,
                         .is_erased = is_erased,
-                        .loses_key = (is_erased || is_keyless) && !is_of_family(row),
+                        .loses_key = (is_erased || is_keyless) && !s->is_family,
                         .value = dr_arena_memdup(s->arena, dr_str_text(value), value->len + 1),
                         .bytes = value->len};
 }
@@ -232,7 +252,7 @@ static bool erase_keys(void *arg, struct dr_archive_item *item, uint64_t count)
     return has_changed;
 }
 
-/* Nothing reads them once the purge has ended. */
+/* Call it only for a purge that cannot go on, since nothing else reads them. */
 static enum dr_code scrub_keys(struct scrubber *s, uint64_t frames, struct dr_err *err)
 {
     const char *text = dr_archive_rewriter_context(s->rewriter);
@@ -272,7 +292,8 @@ static enum dr_code scrub_items(struct scrubber *s, const struct dr_op *op,
     if (is_concerned && gaps.damaged_frames + gaps.damaged_items > 0) {
         return dr_fail(err, DR_CORRUPT, "it is damaged");
     }
-    return scrub_keys(s, segment->frames, err);
+    const bool is_over = op->status == DR_O_DONE || op->status == DR_O_ROLLED_BACK;
+    return is_over ? scrub_keys(s, segment->frames, err) : DR_OK;
 }
 
 /* Adds the segment to `rewritten` if its checksum may have changed, also after a failure. */
