@@ -51,7 +51,7 @@ static void the_result_names_what_was_left_on_purpose(void **state)
         {{.kept_addresses = 1, .held = 1}, false, "NOT COMPLETE"},
         {{.kept_addresses = 1, .stray_columns = 1}, false, "NOT VERIFIED. A search afterwards"},
         {{.people = 1, .people_missing = 1}, true, "NOBODY WAS FOUND"},
-        {{.people = 3, .people_missing = 1}, true, "NOT EVERYBODY WAS FOUND: 1 of 3"},
+        {{.people = 3, .people_missing = 1}, true, "NOT EVERYBODY WAS FOUND in the stores: 1 of 3"},
         {{.people = 3, .people_missing = 1, .open_links = 1}, false, "NOT EVERYBODY WAS FOUND"},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {

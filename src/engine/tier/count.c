@@ -110,7 +110,7 @@ static enum dr_code count_op(void *arg, const struct dr_tier_op *tier, const str
     }
     if (!c->is_traced) {
         c->is_traced = true;
-        DR_TRY(erasure_trace_tombstones(c->queue, c->marks, err));
+        DR_TRY(erasure_trace_in_memory(c->queue, c->marks, err));
     }
     DR_TRY(tombstones_select_for(c->marks, c->queue, op, &is_concerned, err));
     if (is_concerned && dr_archive_view_open_whole(c->queue, op, &rows, &ignored) == DR_OK) {

@@ -84,7 +84,7 @@ static enum dr_code run_search(struct dr_queue *q, const struct dr_lease *lease,
         DR_TRY(dr_json_set(command, "changed", json_incref(found.unrelated), err));
     }
     DR_TRY(subject_verify(command, &left, err));
-    DR_TRY(subject_verify_archives(q, command, left, err));
+    DR_TRY(subject_verify_archives(q, lease->op_id, command, left, err));
     (void)json_object_set(left, "unreviewed", found.unreviewed);
     DR_AUTO(free) char *text = dr_json_text_in_order(left);
     if (text == nullptr) {

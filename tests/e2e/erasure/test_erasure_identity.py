@@ -245,7 +245,8 @@ def a_later_address_in_a_table_that_stays_is_recognised_or_doubted(site):
         roll_back(shop, purge(shop, "users", 3))
         shop.db.sql(NEW_ADDRESS)
         later = purge(shop, "users", 3)
-        assert is_verified(shop, erase(shop, "email=ann@x")) == is_recognised, identities
+        result = shop.certificate(erase(shop, "email=ann@x"))["result"]  # an archive keeps her address
+        assert ("Erased, except" in result) == is_recognised, (identities, result)
         if not is_recognised:
             erase(shop, "email=new@x")
         roll_back(shop, later)

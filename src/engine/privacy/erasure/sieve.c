@@ -25,7 +25,7 @@ void sieve_destroy(void *arg)
 {
     struct sieve *s = arg;
     if (s != nullptr) {
-        tombstones_destroy(s->list);
+        tombstones_destroy(s->scope.marks == nullptr ? s->list : nullptr);
         json_decref(s->mentions);
         json_decref(s->files);
         dr_str_fini(&s->shared.first);
@@ -149,6 +149,10 @@ static enum dr_code load_tombstones(struct sieve *s, bool *is_any_out, struct dr
 
 static enum dr_code load_traced_tombstones(struct sieve *s, bool *is_any_out, struct dr_err *err)
 {
+    if (s->scope.marks != nullptr) {
+        s->list = s->scope.marks;
+        return tombstones_select_for(s->list, s->queue, s->op, is_any_out, err);
+    }
     DR_TRY(load_tombstones(s, is_any_out, err));
     if (!*is_any_out || !s->needs_trace) {
         return DR_OK;

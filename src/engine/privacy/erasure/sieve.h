@@ -16,9 +16,10 @@ DR_MUST enum dr_code dr_erasure_sift(struct dr_queue *q, const struct dr_op *op,
                                      struct dr_rows *rows, struct dr_err *err);
 
 struct dr_sieve_scope {
-    bool is_only_final; /* erasures that can still be rolled back do not count, */
-    int64_t due_id;     /* but for the one with this id */
-    bool masks_rows;    /* an SQL row that the map masks is masked instead of rejected */
+    bool is_only_final;       /* erasures that can still be rolled back do not count, */
+    int64_t due_id;           /* but for the one with this id */
+    struct tombstones *marks; /* if set, only these count instead; borrowed */
+    bool masks_rows;          /* an SQL row that the map masks is masked instead of rejected */
 };
 /* A sieve for the archive's rows in their order. It borrows `op`, and the caller destroys it.
  * Zeroed if no erasure concerns the archive. */

@@ -506,6 +506,12 @@ static enum dr_code follow_all(struct tracing *t, struct dr_err *err)
     }
 }
 
+enum dr_code erasure_trace_in_memory(struct dr_queue *q, struct tombstones *list,
+                                     struct dr_err *err)
+{
+    return follow_all(&(struct tracing){.queue = q, .list = list}, err);
+}
+
 static enum dr_code trace(struct tracing *t, struct dr_err *err)
 {
     DR_TRY(follow_all(t, err));

@@ -17,5 +17,8 @@ bool erasure_may_have_items(const struct dr_op *op); /* in an archive of its own
 void erasure_trace_fit(struct tombstones *m, struct erasure_item *item);
 DR_MUST enum dr_code erasure_trace_tombstones(struct dr_queue *q, struct tombstones *m,
                                               struct dr_err *err);
+/* dr_erasure_trace for these marks alone, which stores nothing. */
+DR_MUST enum dr_code erasure_trace_in_memory(struct dr_queue *q, struct tombstones *list,
+                                             struct dr_err *err);
 /* dr_erasure_trace, even if this process has just done it. */
 DR_MUST enum dr_code erasure_trace_now(struct dr_queue *q, struct dr_err *err);

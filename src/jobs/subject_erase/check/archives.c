@@ -32,6 +32,8 @@ struct column_search {
 
 struct searcher {
     struct dr_queue *queue;
+    int64_t op_id;            /* of the erasure */
+    struct tombstones *marks; /* its own, and those of earlier erasures of the same people */
     const json_t *command;
     json_t *result;
     json_t *values; /* {KIND: {FOLDED VALUE: true}} */
@@ -48,8 +50,7 @@ struct searcher {
 static bool is_compared(const struct searcher *s, const struct dr_archived_table *table,
                         const char *column)
 {
-    for (const struct tombstones *m = dr_erasure_sieve_marks(&s->sieve); m != nullptr;
-         m = m->next) {
+    for (const struct tombstones *m = s->marks; m != nullptr; m = m->next) {
         DR_EACH_PLACE (place, m->nearby) {
             if (erasure_place_has_table(place, table) &&
                 erasure_find(place->match, column) != nullptr) {
@@ -128,8 +129,7 @@ static bool is_kept(const struct searcher *s, const struct dr_archived_row *row)
 {
     struct erasure_item item = {.row = row,
                                 .at = row->archived_at != 0 ? row->archived_at : s->op->created_at};
-    const bool is_own =
-        erasure_item_action(&item, dr_erasure_sieve_marks(&s->sieve)) != ERASURE_NO_ACTION;
+    const bool is_own = erasure_item_action(&item, s->marks) != ERASURE_NO_ACTION;
     return erasure_item_fini(&item, nullptr) == DR_OK && is_own;
 }
 
@@ -222,8 +222,7 @@ static enum dr_code search_archive(struct searcher *s, struct dr_err *err)
 static bool is_of_store(const struct searcher *s)
 {
     const char *url = dr_json_get_string(s->command, "store");
-    for (const struct tombstones *m = dr_erasure_sieve_marks(&s->sieve); m != nullptr;
-         m = m->next) {
+    for (const struct tombstones *m = s->marks; m != nullptr; m = m->next) {
         DR_EACH_PLACE (place, m->nearby) {
             if (dr_url_is_same_location(place->store, url)) {
                 return true;
@@ -234,19 +233,24 @@ static bool is_of_store(const struct searcher *s)
 }
 
 /* The archives of other erasures go when those become final. */
+static bool is_searched(const struct dr_op *op)
+{
+    return erasure_may_have_items(op) && !dr_uid_is_private(op->uid);
+}
+
 static enum dr_code search_op(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     struct searcher *s = arg;
     DR_AUTO(tier_op) struct dr_tier_op tier = {};
     struct dr_err why = {};
-    if (!erasure_may_have_items(op) || dr_uid_is_private(op->uid)) {
+    if (!is_searched(op)) {
         return DR_OK;
     }
     DR_TRY(dr_queue_tier_op(s->queue, op->id, &tier, err));
     s->op = op;
     s->has_tier = tier.id != 0;
-    enum dr_code rc = dr_erasure_open_sieve(
-        s->queue, op, (struct dr_sieve_scope){.masks_rows = s->has_tier}, &s->sieve, &why);
+    const struct dr_sieve_scope scope = {.marks = s->marks, .masks_rows = s->has_tier};
+    enum dr_code rc = dr_erasure_open_sieve(s->queue, op, scope, &s->sieve, &why);
     if (rc == DR_OK && s->sieve.rejects != nullptr && is_of_store(s)) {
         rc = search_archive(s, &why);
     }
@@ -274,12 +278,69 @@ static json_t *fold_values(const json_t *command, struct dr_str *folded)
     return all;
 }
 
-enum dr_code subject_verify_archives(struct dr_queue *q, const json_t *command, json_t *result,
-                                     struct dr_err *err)
+static bool knows_people(const struct searcher *s, const struct tombstones *m)
 {
-    struct searcher s = {.queue = q, .command = command, .result = result, .found = json_object()};
+    DR_JSON_MEMBERS (name, kind, json_object_get(s->command, "kinds")) {
+        DR_JSON_EACH (value, json_object_get(kind, "values")) {
+            char hash[DR_KEYED_HASH_BYTES];
+            (void)erasure_hash(m->stored.key, json_string_value(value), json_string_length(value),
+                               hash);
+            if (erasure_sets_have(&m->sets, name, hash)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* A repeated request does not record its people again. */
+static enum dr_code add_marks(void *arg, const struct dr_erasure *e, struct dr_err *err)
+{
+    struct searcher *s = arg;
+    DR_AUTO(tombstones) struct tombstones *m = nullptr;
+    if (!erasure_is_in_force(e)) {
+        return DR_OK;
+    }
+    DR_TRY(tombstones_add(s->queue, e, false, &m, err));
+    if (e->op_id == s->op_id || knows_people(s, m)) {
+        m->next = s->marks;
+        s->marks = m;
+        m = nullptr;
+    }
+    return DR_OK;
+}
+
+static enum dr_code search_all(struct searcher *s, struct dr_err *err)
+{
+    dr_wall_ms oldest = 0;
+    DR_TRY(dr_erasure_oldest_archive(s->queue, &oldest, err));
+    DR_TRY(dr_queue_each_erasure(s->queue, oldest, add_marks, s, err));
+    if (s->marks == nullptr) {
+        return DR_OK;
+    }
+    DR_TRY(erasure_trace_in_memory(s->queue, s->marks, err));
+    return dr_each_op_of(s->queue, DR_OPS_KEPT, search_op, s, err);
+}
+
+static enum dr_code note_older(void *has_any, const struct dr_op *op, struct dr_err *err)
+{
+    *(bool *)has_any |= is_searched(op);
+    return DR_OK;
+}
+
+enum dr_code subject_verify_archives(struct dr_queue *q, int64_t op_id, const json_t *command,
+                                     json_t *result, struct dr_err *err)
+{
+    bool has_any = false;
+    DR_TRY(dr_each_op_of(q, DR_OPS_KEPT, note_older, &has_any, err));
+    if (!has_any) {
+        return DR_OK;
+    }
+    struct searcher s = {
+        .queue = q, .op_id = op_id, .command = command, .result = result, .found = json_object()};
     s.values = fold_values(command, &s.folded);
-    const enum dr_code rc = dr_each_op_of(q, DR_OPS_KEPT, search_op, &s, err);
+    const enum dr_code rc = search_all(&s, err);
+    tombstones_destroy(s.marks);
     DR_JSON_MEMBERS (key, row, s.found) {
         (void)json_array_append(json_object_get(result, "still_found"), row);
     }

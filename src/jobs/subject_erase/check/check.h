@@ -17,8 +17,8 @@ bool subject_has_address(const json_t *set, const char *text);
 
 /* archives.c: searches the older archives and cold tiers of such a command's store, as they will be
  * when the erasure is final, and adds to the lists of `result`. Blocks. */
-enum dr_code subject_verify_archives(struct dr_queue *q, const json_t *command, json_t *result,
-                                     struct dr_err *err);
+enum dr_code subject_verify_archives(struct dr_queue *q, int64_t op_id, const json_t *command,
+                                     json_t *result, struct dr_err *err);
 
 /* ---- verify_sources.c ---- */
 

@@ -101,9 +101,11 @@ bool subject_judge(const struct subject_findings *f, struct dr_str *result)
 {
     const char *doubt = doubt_of(f);
     if (f->people_missing > 0 && f->people_missing == f->people) {
-        dr_str_add(result, "NOBODY WAS FOUND by these identifiers. ");
+        dr_str_add(result, "NOBODY WAS FOUND in the stores by these identifiers. ");
     } else if (f->people_missing > 0) {
-        dr_str_addf(result, "NOT EVERYBODY WAS FOUND: %" PRIu64 " of %" PRIu64 " are missing. ",
+        dr_str_addf(result,
+                    "NOT EVERYBODY WAS FOUND in the stores: %" PRIu64 " of %" PRIu64
+                    " are missing. ",
                     f->people_missing, f->people);
     }
     dr_str_add(result, doubt != nullptr ? doubt : result_of_verified(f));
