@@ -43,7 +43,9 @@ struct dr_archive_item { /* the archive looks at bytes only */
     /* Certain, or unknown. STAYED: this frame's batch did not delete it, so a rollback skips it. */
     enum dr_archive_outcome outcome;
     enum dr_archive_outcome guess; /* with DR_ARCHIVE_UNKNOWN: what a probe saw later */
-    bool is_erased; /* it was an erased person's, and only its place is left (writer/rewrite.h) */
+    /* It was an erased person's, and only its place is left (writer/rewrite.h). Its outcome is
+     * STAYED, so that nothing loads it. `was_taken`: the batch may have deleted it. */
+    bool is_erased, was_taken;
 };
 
 /* --- reading ---------------------------------------------------------------------------------- */

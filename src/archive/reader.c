@@ -182,6 +182,7 @@ static enum dr_code unpack_frame(struct dr_archive_reader *r, uint64_t n, struct
     if (archive_is_locked(s)) { /* it is being verified, and the checksums have to do */
         return DR_OK;
     }
+    s->entry[n].frame.is_rewritten = (record.flags & ARCHIVE_REWRITTEN) != 0; /* since the scan */
     DR_TRY(take_sections(r, err));
     DR_TRY(archive_unpack(s, &record, s->payload, err));
     if (record.version != 1) {
@@ -259,9 +260,14 @@ enum dr_code dr_archive_read(struct dr_archive_reader *r, uint64_t n,
         r->has_schema = false;
         return rc == DR_CORRUPT ? refuse_frame(s, n, err) : rc;
     }
-    for (uint64_t i = 0;
-         s->entry[n].frame.verdict == DR_ARCHIVE_VOID && i < s->entry[n].frame.count; i++) {
-        items_of(r)[i].outcome = DR_ARCHIVE_STAYED;
+    const struct dr_archive_frame *frame = &s->entry[n].frame;
+    const bool is_void = frame->verdict == DR_ARCHIVE_VOID;
+    for (uint64_t i = 0; (is_void || frame->is_rewritten) && i < frame->count; i++) {
+        struct dr_archive_item *item = &items_of(r)[i];
+        item->was_taken = !is_void && item->outcome != DR_ARCHIVE_STAYED;
+        if (is_void || item->is_erased) {
+            item->outcome = DR_ARCHIVE_STAYED;
+        }
     }
     *item_out = items_of(r);
     *count_out = s->entry[n].frame.count;

@@ -50,6 +50,9 @@ struct rows_decoder {
     /* May be NULL. Called when a filter alone has seen every item and matched none. DR_INPUT if
      * the items show that the filter is wrong. */
     enum dr_code (*finish)(void *state, struct dr_err *err);
+
+    /* May be NULL. Appends a struct dr_rows_span for each run of frames with parts of the item. */
+    void (*add_parts)(const struct dr_archive_item *item, struct dr_str *out);
 };
 
 struct rows_fixed_column {

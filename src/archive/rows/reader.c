@@ -33,7 +33,6 @@ struct rows_walk {
     const struct rows_form *decoding; /* the item has more rows */
     struct rows_key *key;             /* the item's, among those of the query */
     struct dr_parts parts;
-    uint64_t parts_from, parts_upto; /* the frames that the item has asked for */
     struct rows_scratch scratch;
     struct dr_value *value; /* for a form that differs from its table */
     struct dr_str texts;
@@ -168,9 +167,6 @@ static enum dr_code get_part(void *arg, uint64_t number, const void **data_out, 
         strcmp(c->schema, "{\"encoding\":\"part\"}") != 0) {
         return dr_fail(err, DR_CORRUPT, "frame %" PRIu64 " is not a part of a big value", number);
     }
-    struct rows_walk *w = r->walk;
-    w->parts_from = w->parts_upto == 0 ? number : w->parts_from;
-    w->parts_upto = number + 1;
     *data_out = c->item->value;
     *bytes_out = c->item->value_len;
     return DR_OK;
@@ -416,11 +412,11 @@ static enum dr_code take_item(struct dr_rows *r, struct dr_err *err)
     w->row.position.item = w->item++;
     w->row.position.part = form->decoder == nullptr; /* rows count from 1; 0 is before the item */
     const enum rows_disposition disposition = rows_disposition_of(r, c, w->row.item);
-    w->parts_from = w->parts_upto = 0;
+
     if (w->row.item->is_erased) {
         const bool selects_all =
             w->filter == nullptr && w->typed_count == 0 && w->any_value == nullptr;
-        form->table->left_out += selects_all && disposition != ROWS_STAYED;
+        form->table->left_out += selects_all && w->row.item->was_taken;
         return DR_OK;
     }
     const bool needs_key = form->match->needs_key;
@@ -534,10 +530,12 @@ void dr_rows_add_changed_value(struct dr_rows *r, const uint32_t *column, size_t
     rows_scratch_fini(&scratch);
 }
 
-void dr_rows_part_frames(const struct dr_rows *r, uint64_t *from_out, uint64_t *upto_out)
+void dr_rows_add_parts(const struct dr_rows *r, struct dr_str *out)
 {
-    *from_out = r->walk->parts_from;
-    *upto_out = r->walk->parts_upto;
+    const struct rows_decoder *decoder = r->cursor.run[r->walk->run].form->decoder;
+    if (decoder != nullptr && decoder->add_parts != nullptr) {
+        decoder->add_parts(&r->cursor.item[r->walk->row.position.item], out);
+    }
 }
 
 const char *dr_rows_missing_key(const struct dr_rows *r)

@@ -191,8 +191,11 @@ void dr_rows_add_key(const struct dr_archived_row *row, struct dr_str *out);
 /* Appends the archived value of the current SQL row, with what the row now has in these columns. */
 void dr_rows_add_changed_value(struct dr_rows *r, const uint32_t *column, size_t count,
                                struct dr_str *out);
-/* The frames with the parts of the current item, as far as its rows have been read. */
-void dr_rows_part_frames(const struct dr_rows *r, uint64_t *from_out, uint64_t *upto_out);
+struct dr_rows_span { /* of frames */
+    uint64_t first, count;
+};
+/* Appends one of those for each run of frames with parts of the current item. */
+void dr_rows_add_parts(const struct dr_rows *r, struct dr_str *out);
 
 /* Why the rows may differ from what was deleted, as far as the reader has seen. */
 struct dr_rows_gaps {

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Recognises renamed tables and columns.
  *
- * PostgreSQL numbers both, which settles it. Elsewhere a column has been renamed if a new one of
- * its type stands in its place, before a column that has kept its own: a column that is added comes
+ * PostgreSQL numbers both, and an equal number settles it. Elsewhere a table has been renamed if
+ * another one of its schema has exactly its columns. A column has been renamed if a new one of its
+ * type stands in its place, before a column that has kept its own: a column that is added comes
  * last. Anything else may be a rename, a copy or chance, and somebody has to decide. Pure. */
 #include "archive/tier/lineage.h"
 
@@ -121,13 +122,17 @@ enum dr_likeness dr_lineage_compare(const struct dr_sql_shape *old,
     if (have_same_identity(old, today)) {
         return DR_SAME_TABLE;
     }
+    if (old->schema != nullptr && !dr_is_same_text(old->schema, today->schema)) {
+        return DR_UNLIKE; /* such as that of another tenant, with other people */
+    }
     for (uint32_t i = 0; i < old->column_count; i++) {
         const int at = dr_tier_find_column(today, old->column[i].name);
         common += at >= 0;
         unchanged += at == (int)i && have_same_type(&old->column[i], &today->column[i]);
     }
     const bool is_copy = unchanged == old->column_count && unchanged == today->column_count;
-    if (is_copy && unchanged >= TELLING_COLUMNS_MIN) {
+    const bool has_other_number = old->identity != nullptr && today->identity != nullptr;
+    if (is_copy && unchanged >= TELLING_COLUMNS_MIN && !has_other_number) {
         return DR_SAME_TABLE;
     }
     const bool shares_most = 2 * common > old->column_count && 2 * common >= today->column_count;

@@ -57,7 +57,8 @@ struct dr_sql_shape dr_tier_last_shape(const json_t *layout, struct dr_arena *a)
         return parse_shape(json_object_get(layout, "shape"), a);
     }
     const size_t room = dr_json_get_length(layout, "columns") + json_object_size(hidden) + 1;
-    struct dr_sql_shape shape = {.column = dr_arena_array(a, room, sizeof *shape.column)};
+    struct dr_sql_shape shape = {.schema = dr_json_get_string(layout, "schema"),
+                                 .column = dr_arena_array(a, room, sizeof *shape.column)};
     DR_JSON_EACH (column, json_object_get(layout, "columns")) {
         add_name(&shape, dr_json_get_string(column, "source"), a);
     }
@@ -127,15 +128,20 @@ bool dr_tier_rename_column(json_t *layout, const char *from, const char *to, dr_
         (void)replace_text(column, "name", from, dr_or_empty(to));
     }
     (void)replace_text(layout, "time", from, to);
-    if (rule != nullptr && to != nullptr) {
+    if (rule != nullptr && to != nullptr) { /* a new column with the old name is hidden too */
         (void)json_object_set(hidden, to, rule);
-        (void)json_object_del(hidden, from);
     }
     (void)json_object_del(json_object_get(layout, "unclear"), from);
     (void)json_array_append_new(
         member_of(layout, "renamed", json_array),
         json_pack("{s:s, s:s?, s:I}", "from", from, "to", to, "until", (json_int_t)until));
     return true;
+}
+
+void dr_tier_set_personal(json_t *layout, const char *column, bool is_personal)
+{
+    (void)json_object_set_new(member_of(layout, "personal", json_object), column,
+                              json_boolean(is_personal));
 }
 
 void dr_tier_rename_table(json_t *layout, const char *schema, const char *table, dr_wall_ms until)

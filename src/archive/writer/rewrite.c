@@ -25,7 +25,8 @@ constexpr int TIGHT_LEVEL = 15;
 
 struct dr_archive_rewriter {
     struct archive_segment segment;
-    uint64_t end; /* of the segment, with what was appended */
+    bool has_written; /* since the scan */
+    uint64_t end;     /* of the segment, with what was appended */
     struct archive_buffer items, raw;
     struct archive_buffer patch; /* its head, and then the record that is being made */
 };
@@ -52,13 +53,14 @@ static enum dr_code apply_patch(const struct dr_archive_location *location, cons
 }
 
 enum dr_code dr_archive_recover_rewrite(const struct dr_archive_location *location,
-                                        struct dr_err *err)
+                                        bool *has_changed_out, struct dr_err *err)
 {
     char name[DR_REPOSITORY_NAME_BYTES];
     const struct dr_repository *r = &location->repository;
     uint64_t size = 0;
     size_t got = 0;
     const enum dr_code rc = r->ops->stat(r, name_patch(location, name), &size, err);
+    *has_changed_out = rc == DR_OK;
     if (rc == DR_NOT_FOUND) {
         dr_err_clear(err);
         return DR_OK;
@@ -106,6 +108,7 @@ static enum dr_code overwrite_record(struct dr_archive_rewriter *w, uint64_t off
     char name[DR_REPOSITORY_NAME_BYTES];
     const struct dr_archive_location *location = &w->segment.location;
     const struct dr_repository *r = &location->repository;
+    w->has_written = true;
     close_record(w, record);
     const size_t bytes = PATCH_HEAD_BYTES + (size_t)archive_record_bytes(record);
     dr_put_le(w->patch.data, (uint64_t)archive_written_step(location), 8);
@@ -139,6 +142,7 @@ static enum dr_code append_record(struct dr_archive_rewriter *w, struct archive_
     if (s->size < s->known_bytes) {
         return archive_refuse_damage(s, err);
     }
+    w->has_written = true;
     close_record(w, record);
     DR_TRY(r->ops->open(r, s->name, false, &a, err));
     const enum dr_code rc = append_with(w, a, (size_t)archive_record_bytes(record), err);
@@ -186,6 +190,29 @@ void dr_archive_rewriter_close(struct dr_archive_rewriter *w)
 const char *dr_archive_rewriter_context(const struct dr_archive_rewriter *w)
 {
     return w->segment.context == nullptr ? "" : w->segment.context;
+}
+
+enum dr_code dr_archive_rewriter_renew(struct dr_archive_rewriter *w, struct dr_err *err)
+{
+    struct archive_segment *s = &w->segment;
+    const struct dr_archive_location location = s->location;
+    const struct dr_archive_known known = {s->known_frames, s->known_bytes, nullptr};
+    if (!w->has_written) {
+        return DR_OK;
+    }
+    w->has_written = false;
+    archive_segment_fini(s);
+    return scan(w, location, known, err);
+}
+
+uint64_t dr_archive_rewriter_frame_count(const struct dr_archive_rewriter *w)
+{
+    return w->segment.summary.frames;
+}
+
+struct dr_archive_frame dr_archive_rewriter_frame(const struct dr_archive_rewriter *w, uint64_t n)
+{
+    return w->segment.entry[n].frame;
 }
 
 bool dr_archive_rewriter_is_settled(const struct dr_archive_rewriter *w, uint64_t n)
@@ -395,13 +422,8 @@ static enum dr_code renew_records(struct dr_archive_rewriter *w, struct dr_err *
 enum dr_code dr_archive_rewriter_finish(struct dr_archive_rewriter *w, bool *is_rewritten_out,
                                         struct dr_err *err)
 {
-    struct archive_segment *s = &w->segment;
-    const struct dr_archive_location location = s->location;
-    const struct dr_archive_known known = {s->known_frames, s->known_bytes, nullptr};
-    if (w->patch.data != nullptr) { /* it has written something */
-        archive_segment_fini(s);
-        DR_TRY(scan(w, location, known, err));
-    }
+    const struct archive_segment *s = &w->segment;
+    DR_TRY(dr_archive_rewriter_renew(w, err));
     *is_rewritten_out = false;
     for (uint64_t n = 0; n < s->summary.frames; n++) {
         *is_rewritten_out |= s->entry[n].frame.is_rewritten;

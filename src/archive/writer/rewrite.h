@@ -9,9 +9,10 @@
 
 struct dr_archive_rewriter;
 
-/* Completes a write that a crash has interrupted. Call it before the archive is read. */
+/* Completes a write that a crash has interrupted. *has_changed_out: there was one, so open readers
+ * may have seen a damaged frame. */
 DR_MUST enum dr_code dr_archive_recover_rewrite(const struct dr_archive_location *location,
-                                                struct dr_err *err);
+                                                bool *has_changed_out, struct dr_err *err);
 
 DR_MUST enum dr_code dr_archive_rewriter_open(const struct dr_archive_location *location,
                                               const struct dr_archive_known *known,
@@ -19,6 +20,12 @@ DR_MUST enum dr_code dr_archive_rewriter_open(const struct dr_archive_location *
 void dr_archive_rewriter_close(struct dr_archive_rewriter *w); /* accepts NULL */
 DR_DEFINE_AUTO(rewriter, struct dr_archive_rewriter *, dr_archive_rewriter_close)
 const char *dr_archive_rewriter_context(const struct dr_archive_rewriter *w);
+/* Scans the segment again if anything was written, after which each frame may be rewritten again.
+ */
+DR_MUST enum dr_code dr_archive_rewriter_renew(struct dr_archive_rewriter *w, struct dr_err *err);
+/* As of the last scan. */
+uint64_t dr_archive_rewriter_frame_count(const struct dr_archive_rewriter *w);
+struct dr_archive_frame dr_archive_rewriter_frame(const struct dr_archive_rewriter *w, uint64_t n);
 /* Whether a note says for certain what became of the frame's items. */
 bool dr_archive_rewriter_is_settled(const struct dr_archive_rewriter *w, uint64_t n);
 

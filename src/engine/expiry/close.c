@@ -282,8 +282,7 @@ static enum dr_code end_undo_period(struct dr_queue *q, const struct dr_erasure 
     return begin_closing(q, e, by, err);
 }
 
-/* An archive that has only these people goes whole, which is why that comes before the rewriting.
- */
+/* An archive that has only erased people goes whole, and need not be rewritten. */
 static enum dr_code erase_older_copies(struct dr_queue *q, const struct dr_erasure *e,
                                        struct tombstones *tombstones, const char *by,
                                        struct dr_err *err)

@@ -54,14 +54,13 @@ static bool has_only_theirs(const struct search *s, const struct dr_op *op)
     enum dr_code rc = dr_archive_view_open_whole(s->queue, op, &rows, &ignored);
     while (rc == DR_OK && is_theirs && (rc = dr_rows_next(rows, &row, &ignored)) == DR_OK &&
            row != nullptr) {
-        const struct erasure_item item = {
-            .row = row, .at = row->archived_at != 0 ? row->archived_at : op->created_at};
+        const struct erasure_item item = erasure_item_of(row, op->created_at);
         rc = judge_row(s->tombstones, item, &is_theirs, &ignored);
         count += row->position.part <= 1;
     }
     const struct dr_rows_gaps gaps = rc == DR_OK ? dr_rows_gaps(rows) : (struct dr_rows_gaps){};
     dr_rows_close(rows);
-    return rc == DR_OK && is_theirs && count > 0 && count + gaps.left_out == op->items_done &&
+    return rc == DR_OK && is_theirs && count + gaps.left_out == op->items_done &&
            gaps.damaged_frames + gaps.damaged_items == 0;
 }
 

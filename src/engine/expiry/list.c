@@ -8,6 +8,7 @@
 #include "engine/expiry/expiry_private.h"
 #include "engine/operation/show.h"
 #include "engine/queue/generation.h"
+#include "engine/tier/tier.h"
 
 constexpr int DIGITS = DR_KEYED_HASH_BYTES - 1;
 
@@ -376,5 +377,12 @@ enum dr_code dr_erasure_import(struct dr_queue *q, const json_t *exported, uint6
                    : dr_queue_import_erasure(q, &d, &is_new, err));
         *added_out += is_new;
     }
-    return dr_queue_note_found_erasures(q, *added_out, err);
+    DR_TRY(dr_queue_note_found_erasures(q, *added_out, err));
+    if (*added_out == 0) {
+        return DR_OK;
+    }
+    /* They count as final, so their people leave the files now. Later sweeps repeat what fails. */
+    DR_TRY(dr_tier_sweep(q, &(struct dr_tier_sweep){.now = now, .is_automatic = true}, err));
+    DR_UNUSED const enum dr_code ignored = erasure_scrub_archives(q, true, &(struct dr_err){});
+    return DR_OK;
 }

@@ -3,7 +3,7 @@
  *
  * The sieve that keeps their items from every reader also says which items to erase, and which
  * mentions to clear. Rows that the map masks are erased too, unless a cold tier has them: its files
- * are written from the archive, so there they are masked. Repeating the work changes nothing, and
+ * are written from the archive, so there they are masked. A repeat finishes the work, and
  * an operation is noted as scrubbed last. Any thread; a lock in the state admits one at a time. */
 #include <inttypes.h>
 #include <string.h>
@@ -25,8 +25,9 @@ constexpr int64_t EXTEND_EVERY_MS = 5000;
 constexpr uint32_t KEY_VALUES_MAX = 64;
 
 struct change {
-    uint64_t item;
-    bool is_erased, loses_key;
+    uint64_t frame, item;
+    bool is_erased;
+    bool loses_key, is_of_family;
     const void *value;
     size_t bytes;
 };
@@ -38,53 +39,10 @@ struct scrubber {
     bool has_begun; /* with the segments of the operation */
     struct dr_rows_sieve sieve;
     struct dr_archive_rewriter *rewriter;
-    uint64_t frame; /* that the changes belong to */
-    bool is_family; /* that frame is of a purge with children */
-    struct change *change;
+    struct change *change; /* to one segment, in the order of its items */
     size_t change_count, change_room;
     struct dr_arena *arena; /* has their values */
 };
-
-/* ---- frames ---- */
-
-/* The description of a family's frame quotes sample rows, which tell whether it has committed. */
-static void drop_witnesses(const struct scrubber *s, struct dr_archive_item *first)
-{
-    DR_AUTO(json) json_t *description = dr_json_parse_stored(first->key, first->key_len);
-    if (description == nullptr || !dr_archive_rewriter_is_settled(s->rewriter, s->frame)) {
-        return;
-    }
-    (void)json_array_clear(json_object_get(description, "witnesses"));
-    DR_AUTO(free) char *text = dr_json_text_in_order(description);
-    if (text != nullptr) {
-        first->key = dr_arena_strdup(s->arena, text);
-        first->key_len = (uint32_t)strlen(text);
-    }
-}
-
-static bool apply_changes(void *arg, struct dr_archive_item *item, uint64_t count)
-{
-    const struct scrubber *s = arg;
-    if (s->is_family) {
-        drop_witnesses(s, &item[0]);
-    }
-    for (const struct change *c = s->change; c < s->change + s->change_count; c++) {
-        struct dr_archive_item *own = &item[c->item];
-        own->is_erased = c->is_erased;
-        own->key_len = c->loses_key ? 0 : own->key_len;
-        own->value = c->value;
-        own->value_len = (uint32_t)c->bytes;
-    }
-    return true;
-}
-
-static bool erase_all(void *arg, struct dr_archive_item *item, uint64_t count)
-{
-    for (uint64_t i = 0; i < count; i++) {
-        item[i] = (struct dr_archive_item){.value = "", .is_erased = true};
-    }
-    return true;
-}
 
 static enum dr_code keep_lock(struct scrubber *s, struct dr_err *err)
 {
@@ -95,18 +53,7 @@ static enum dr_code keep_lock(struct scrubber *s, struct dr_err *err)
     return dr_queue_tier_lock(s->queue, &s->lock, err);
 }
 
-static enum dr_code end_frame(struct scrubber *s, struct dr_err *err)
-{
-    DR_TRY(keep_lock(s, err));
-    if (s->change_count > 0) {
-        DR_TRY(dr_archive_rewrite_frame(s->rewriter, s->frame, apply_changes, s, err));
-    }
-    s->change_count = 0;
-    dr_arena_reset(s->arena);
-    return DR_OK;
-}
-
-/* ---- rows ---- */
+/* ---- finding the changes ---- */
 
 /* In a purge with children, the first item's key describes the frame, and the others have none. */
 static bool is_of_family(const struct dr_archived_row *row)
@@ -121,12 +68,13 @@ static void add_change(struct scrubber *s, const struct dr_archived_row *row, bo
 {
     const bool is_keyless =
         row->table->kind == DR_ARCHIVED_SQL_ROW && row->table->shape.key.count == 0;
-    s->is_family = is_of_family(row);
     DR_ARRAY_GROW(s->change, s->change_count, s->change_room);
     s->change[s->change_count++] =
-        (struct change){.item = row->position.item,
+        (struct change){.frame = row->position.frame,
+                        .item = row->position.item,
                         .is_erased = is_erased,
-                        .loses_key = (is_erased || is_keyless) && !s->is_family,
+                        .loses_key = (is_erased || is_keyless) && !is_of_family(row),
+                        .is_of_family = is_of_family(row),
                         .value = dr_arena_memdup(s->arena, dr_str_text(value), value->len + 1),
                         .bytes = value->len};
 }
@@ -153,71 +101,137 @@ static void add_erased_row(struct dr_rows *rows, const struct dr_archived_row *r
     dr_rows_add_changed_value(rows, column, count, out);
 }
 
-/* Judges an item by its first row. Returns whether it is to be erased. */
+/* Any other erased item keeps only where its parts are, since those go after it. */
 static enum dr_code judge_item(struct scrubber *s, struct dr_rows *rows,
-                               const struct dr_archived_row *row, bool *is_erased_out,
-                               struct dr_err *err)
+                               const struct dr_archived_row *row, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str value = {};
-    DR_TRY(s->sieve.rejects(s->sieve.arg, row, is_erased_out, err));
+    bool is_erased = false;
+    DR_TRY(s->sieve.rejects(s->sieve.arg, row, &is_erased, err));
     const struct dr_sieve_finding found = dr_erasure_sieve_finding(&s->sieve);
     const bool is_sql = row->table->kind == DR_ARCHIVED_SQL_ROW;
-    *is_erased_out &= !found.lacks_mask; /* the map wanted it kept, and this is its only copy */
-    if (*is_erased_out && is_sql) {
+    is_erased &= !found.lacks_mask; /* the map wanted it kept, and this is its only copy */
+    if (is_erased && is_sql) {
         add_erased_row(rows, row, &value);
+    } else if (is_erased) {
+        dr_rows_add_parts(rows, &value);
     } else if (found.document != nullptr) {
         dr_str_addn(&value, found.document->value, found.document->value_len);
     } else if (is_sql && found.changed_count > 0) {
         dr_rows_add_changed_value(rows, found.changed, found.changed_count, &value);
     }
-    if (*is_erased_out || value.len > 0) {
-        add_change(s, row, *is_erased_out, &value);
+    if (is_erased || value.len > 0) {
+        add_change(s, row, is_erased, &value);
     }
     return DR_OK;
 }
 
-/* The frames with the parts of a big item. They go after it, since it cannot be read without them.
- */
-struct parts {
-    uint64_t from, upto;
-};
-
-static enum dr_code erase_parts(struct scrubber *s, struct parts *parts, struct dr_err *err)
-{
-    for (; parts->from < parts->upto; parts->from++) {
-        DR_TRY(dr_archive_rewrite_frame(s->rewriter, parts->from, erase_all, nullptr, err));
-    }
-    return DR_OK;
-}
-
-static enum dr_code scrub_rows(struct scrubber *s, struct dr_rows *rows, struct dr_err *err)
+static enum dr_code find_changes(struct scrubber *s, struct dr_rows *rows, struct dr_err *err)
 {
     const struct dr_archived_row *row = nullptr;
-    DR_AUTO(free) struct parts *parts = nullptr;
-    size_t count = 0;
-    size_t room = 0;
-    bool is_erased = false;
+    s->change_count = 0;
+    dr_arena_reset(s->arena);
     DR_TRY(dr_rows_next(rows, &row, err));
     while (row != nullptr) {
-        if (row->position.frame != s->frame) {
-            DR_TRY(end_frame(s, err));
-            s->frame = row->position.frame;
-        }
-        if (row->position.part <= 1) {
-            DR_TRY(judge_item(s, rows, row, &is_erased, err));
-        }
-        struct parts own = {};
-        dr_rows_part_frames(rows, &own.from, &own.upto);
-        if (is_erased && own.upto > 0) {
-            count -= count > 0 && parts[count - 1].from == own.from; /* it has read further ones */
-            DR_ARRAY_GROW(parts, count, room);
-            parts[count++] = own;
-        }
+        DR_TRY(row->position.item == 0 ? keep_lock(s, err) : DR_OK);
+        DR_TRY(row->position.part <= 1 ? judge_item(s, rows, row, err) : DR_OK);
         DR_TRY(dr_rows_next(rows, &row, err));
     }
-    DR_TRY(end_frame(s, err));
-    for (size_t i = 0; i < count; i++) {
-        DR_TRY(erase_parts(s, &parts[i], err));
+    return DR_OK;
+}
+
+/* ---- making them ---- */
+
+struct frame_changes {
+    const struct scrubber *scrubber;
+    const struct change *from, *upto;
+};
+
+/* The description of a family's frame quotes sample rows, which tell whether it has committed. */
+static void drop_witnesses(const struct scrubber *s, struct dr_archive_item *first)
+{
+    DR_AUTO(json) json_t *description = dr_json_parse_stored(first->key, first->key_len);
+    (void)json_array_clear(json_object_get(description, "witnesses"));
+    DR_AUTO(free)
+    char *text = description == nullptr ? nullptr : dr_json_text_in_order(description);
+    if (text != nullptr) {
+        first->key = dr_arena_strdup(s->arena, text);
+        first->key_len = (uint32_t)strlen(text);
+    }
+}
+
+static bool apply_changes(void *arg, struct dr_archive_item *item, uint64_t count)
+{
+    const struct frame_changes *f = arg;
+    if (f->from->is_of_family &&
+        dr_archive_rewriter_is_settled(f->scrubber->rewriter, f->from->frame)) {
+        drop_witnesses(f->scrubber, &item[0]);
+    }
+    for (const struct change *c = f->from; c < f->upto; c++) {
+        struct dr_archive_item *own = &item[c->item];
+        own->is_erased = c->is_erased;
+        own->key_len = c->loses_key ? 0 : own->key_len;
+        own->value = c->value;
+        own->value_len = (uint32_t)c->bytes;
+    }
+    return true;
+}
+
+/* From the last frame to the first, because the chunks of a file are known only by the file before
+ * them, which must therefore outlast a crash. */
+static enum dr_code make_changes(struct scrubber *s, struct dr_err *err)
+{
+    for (size_t upto = s->change_count, from = upto; upto > 0; upto = from) {
+        const uint64_t frame = s->change[upto - 1].frame;
+        while (from > 0 && s->change[from - 1].frame == frame) {
+            from--;
+        }
+        struct frame_changes changes = {s, &s->change[from], &s->change[upto]};
+        DR_TRY(keep_lock(s, err));
+        DR_TRY(dr_archive_rewrite_frame(s->rewriter, frame, apply_changes, &changes, err));
+    }
+    return DR_OK;
+}
+
+/* ---- the parts of big items ---- */
+
+static bool collect_spans(void *spans, struct dr_archive_item *item, uint64_t count)
+{
+    for (uint64_t i = 0; i < count; i++) {
+        if (item[i].is_erased && item[i].value_len > 0) {
+            dr_str_addn(spans, item[i].value, item[i].value_len);
+        }
+    }
+    return false;
+}
+
+/* A part is alone in its frame, and has no key. */
+static bool erase_part(void *arg, struct dr_archive_item *item, uint64_t count)
+{
+    if (count != 1 || item->key_len > 0 || item->is_erased) {
+        return false;
+    }
+    *item = (struct dr_archive_item){.value = "", .is_erased = true};
+    return true;
+}
+
+/* Also those of the items that an earlier scrubber has erased before it died. */
+static enum dr_code erase_parts(struct scrubber *s, uint64_t frames, struct dr_err *err)
+{
+    DR_AUTO(str) struct dr_str spans = {};
+    struct dr_rows_span span;
+    DR_TRY(dr_archive_rewriter_renew(s->rewriter, err));
+    for (uint64_t n = 0; n < frames; n++) {
+        if (dr_archive_rewriter_frame(s->rewriter, n).is_rewritten) {
+            DR_TRY(dr_archive_rewrite_frame(s->rewriter, n, collect_spans, &spans, err));
+        }
+    }
+    for (size_t at = 0; at + sizeof span <= spans.len; at += sizeof span) {
+        memcpy(&span, spans.data + at, sizeof span);
+        for (uint64_t n = span.first; n - span.first < span.count; n++) {
+            DR_TRY(keep_lock(s, err));
+            DR_TRY(dr_archive_rewrite_frame(s->rewriter, n, erase_part, nullptr, err));
+        }
     }
     return DR_OK;
 }
@@ -285,10 +299,15 @@ static enum dr_code scrub_items(struct scrubber *s, const struct dr_op *op,
     DR_TRY(dr_rows_open_for_rewrite(location, segment, &rows, err));
     dr_rows_name_store(rows, op->store_url);
     const bool is_concerned = concerns_any(s, rows);
-    const enum dr_code rc = is_concerned ? scrub_rows(s, rows, err) : DR_OK;
+    const bool may_have_parts =
+        is_concerned && dr_rows_table_at(rows, 0)->kind != DR_ARCHIVED_SQL_ROW;
+    const enum dr_code rc = is_concerned ? find_changes(s, rows, err) : DR_OK;
     const struct dr_rows_gaps gaps = dr_rows_gaps(rows);
     dr_rows_close(rows);
     DR_TRY(rc);
+    DR_TRY(is_concerned ? make_changes(s, err) : DR_OK);
+    DR_TRY(may_have_parts ? erase_parts(s, dr_archive_rewriter_frame_count(s->rewriter), err)
+                          : DR_OK);
     if (is_concerned && gaps.damaged_frames + gaps.damaged_items > 0) {
         return dr_fail(err, DR_CORRUPT, "it is damaged");
     }
@@ -296,7 +315,7 @@ static enum dr_code scrub_items(struct scrubber *s, const struct dr_op *op,
     return is_over ? scrub_keys(s, segment->frames, err) : DR_OK;
 }
 
-/* Adds the segment to `rewritten` if its checksum may have changed, also after a failure. */
+/* Adds the segment to `rewritten` if its checksum may have changed, also after damage. */
 static enum dr_code scrub_segment(struct scrubber *s, const struct dr_op *op,
                                   struct dr_archive_location location,
                                   const struct dr_archive_object *segment,
@@ -309,11 +328,13 @@ static enum dr_code scrub_segment(struct scrubber *s, const struct dr_op *op,
     DR_TRY(dr_archive_rewriter_open(&location, &known, &rewriter, err));
     s->has_begun = true;
     s->rewriter = rewriter;
-    s->change_count = 0;
     const enum dr_code rc = scrub_items(s, op, &location, segment, err);
+    if (rc != DR_OK && rc != DR_CORRUPT && rc != DR_UNSUPPORTED) {
+        return rc; /* a further write would replace the patch of the one that has failed */
+    }
     const enum dr_code finished =
         dr_archive_rewriter_finish(rewriter, &is_rewritten, rc == DR_OK ? err : nullptr);
-    s->rewriter = nullptr;
+
     if (is_rewritten) {
         dr_archive_objects_add(rewritten, segment);
     }
@@ -327,7 +348,7 @@ static enum dr_code scrub_segments(struct scrubber *s, const struct dr_op *op, s
     DR_AUTO(objects) struct dr_archive_objects rewritten = {};
     struct dr_err first = {};
     DR_TRY(dr_inventory_take(s->queue, op, &v, err));
-    DR_TRY(dr_archive_recover_rewrite(&v.location, err));
+    DR_TRY(dr_archive_recover_rewrite(&v.location, &(bool){false}, err));
     for (size_t i = 0; i < v.expected.count; i++) {
         struct dr_err why = {};
         const enum dr_code rc =
@@ -365,11 +386,13 @@ static enum dr_code doubt_erasure(void *arg, const struct dr_erasure *e, struct 
 }
 
 static enum dr_code report_failure(struct dr_queue *q, const struct dr_op *op,
-                                   const struct dr_err *why, struct dr_err *err)
+                                   const struct dr_err *why, bool is_lasting, struct dr_err *err)
 {
     DR_AUTO(json)
     json_t *rows = json_pack("[{s:I, s:o}]", "operation", (json_int_t)op->id, "reason",
                              dr_show_text_json(why->msg));
+    DR_AUTO(free) char *line = dr_asprintf("erased people may stay in its archive: %s", why->msg);
+    DR_TRY(is_lasting ? dr_queue_audit(q, op->id, DR_BY_GUARD, line, err) : DR_OK);
     return dr_queue_each_unsettled_erasure(q, doubt_erasure, &(struct failure){q, op, rows}, err);
 }
 
@@ -397,7 +420,7 @@ static enum dr_code scrub_op(struct scrubber *s, const struct dr_op *op, bool *i
                             op->id, why.msg);
     }
     *is_done_out = rc == DR_OK || s->has_begun; /* otherwise another process may have the key */
-    return rc == DR_OK ? DR_OK : report_failure(s->queue, op, &why, err);
+    return rc == DR_OK ? DR_OK : report_failure(s->queue, op, &why, s->has_begun, err);
 }
 
 static enum dr_code scrub_all(struct scrubber *s, int64_t erasures, struct dr_err *err)

@@ -104,6 +104,8 @@ DR_MUST enum dr_code dr_queue_tier_leftovers(struct dr_queue *q, const char *pla
 
 #define DR_LOCK_OF_REWRITES "the archives" /* not a place; whoever rewrites archives locks it */
 
+DR_MUST enum dr_code dr_queue_is_rewriting(struct dr_queue *q, bool *is_out, struct dr_err *err);
+
 struct dr_tier_lock {
     const char *place;
     char holder[2 * DR_NAME_BYTES]; /* "" at first */

@@ -53,8 +53,7 @@ static enum dr_code count_row(struct census *c, const struct counted_table *t,
 {
     static const char *const names[] = {
         [ERASURE_DELETE] = "delete", [ERASURE_MASK] = "mask", [ERASURE_KEEP] = "keep"};
-    struct erasure_item item = {.row = row,
-                                .at = row->archived_at != 0 ? row->archived_at : t->op->created_at};
+    struct erasure_item item = erasure_item_of(row, t->op->created_at);
     const enum erasure_action action = erasure_item_action(&item, c->marks);
     bool is_there = false;
     DR_TRY(erasure_item_fini(&item, err));

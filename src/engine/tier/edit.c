@@ -44,6 +44,12 @@ static enum dr_code edit_layout(json_t *layout, const struct dr_tier_edit *e, dr
     } else if (e->table != nullptr) {
         rename_table(layout, e->table, now);
         dr_str_addf(line, "is called %s now", e->table);
+    } else if (e->personal != nullptr) {
+        dr_tier_set_personal(layout, e->personal, true);
+        dr_str_addf(line, "has personal data in %s", e->personal);
+    } else if (e->not_personal != nullptr) {
+        dr_tier_set_personal(layout, e->not_personal, false);
+        dr_str_addf(line, "has no personal data in %s", e->not_personal);
     } else if (e->is_dropped) {
         (void)json_object_set_new(layout, "is_dropped", json_true());
         dr_str_add(line, "was dropped");

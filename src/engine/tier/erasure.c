@@ -31,16 +31,26 @@ static enum dr_code select_places(struct dr_queue *q, struct tombstones *m,
     return DR_OK;
 }
 
-/* A bit for the action of each place in that table. */
-static unsigned find_actions(struct erasure_place *places, const json_t *layout)
+/* `names` has a "schema" and a "table". */
+static unsigned find_actions_by(struct erasure_place *places, const json_t *names)
 {
     unsigned actions = 0;
-    const struct dr_archived_table table = {
-        .shown = dr_json_get_string(layout, "table"),
-        .shape = {.schema = dr_json_get_string(layout, "schema"),
-                  .table = dr_json_get_string(layout, "table")}};
+    const struct dr_archived_table table = {.shown = dr_json_get_string(names, "table"),
+                                            .shape = {.schema = dr_json_get_string(names, "schema"),
+                                                      .table = dr_json_get_string(names, "table")}};
     DR_EACH_PLACE (place, places) {
         actions |= erasure_place_has_table(place, &table) ? 1U << place->action : 0;
+    }
+    return actions;
+}
+
+/* A bit for the action of each place in that table, which may have been renamed since the erasure.
+ */
+static unsigned find_actions(struct erasure_place *places, const json_t *layout)
+{
+    unsigned actions = find_actions_by(places, layout);
+    DR_JSON_EACH (names, json_object_get(layout, "was")) {
+        actions |= find_actions_by(places, names);
     }
     return actions;
 }

@@ -7,7 +7,9 @@
  * unknown, and erasures name them. */
 #include <inttypes.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "base/file.h"
 #include "base/json_build.h"
 #include "base/words.h"
 #include "engine/archive_registry/registry.h"
@@ -16,11 +18,12 @@
 constexpr size_t DOCUMENT_BYTES_MAX = 256 * 1024 * 1024;
 constexpr int STEP_SHIFT = 32; /* of the step in the number of a round */
 
-/* {"installation"} */
+/* {"installation", "state": the path of its queue, unless that is shared} */
 static const char owner_name[] = "_drover/owner.json";
-/* {"layouts": {FOLDER: layout}, "columns": [of files], "operations": {UID: {"facts",
- * "has_returns"}}, "files": {NAME: {"folder", "period", "columns": INDEX, "rows", "bytes",
- * "checksum", "parts": [[UID, round, rows, groups, digest, checksum, taken_at, written_at]]}}} */
+/* {"layouts": {FOLDER: layout}, "columns": [of files],
+ *  "operations": {UID: {"facts", "has_returns"}},
+ *  "files": {NAME: {"folder", "period", "columns": INDEX, "rows", "bytes", "checksum",
+ *  "parts": [[UID, round, rows, groups, digest, checksum, taken_at, written_at]]}}} */
 static const char record_name[] = "_drover/record.json";
 /* [RECORD] of the earlier owners */
 static const char inherited_name[] = "_drover/inherited.json";
@@ -80,10 +83,19 @@ enum dr_code tier_check_owner(struct dr_queue *q, struct dr_tier_place *place, b
                    owner_name);
 }
 
+/* NULL for a shared state. Free it. */
+static char *name_state(struct dr_queue *q)
+{
+    DR_AUTO(free) char *folder = dr_path_absolute(dr_queue_data_dir(q));
+    return dr_queue_is_shared(q) ? nullptr : dr_asprintf("%s/queue.db", folder);
+}
+
 static enum dr_code save_owner(struct tier_work *w, struct dr_err *err)
 {
+    DR_AUTO(free) char *state = name_state(w->queue);
     DR_AUTO(json)
-    json_t *owner = json_pack("{s:s}", "installation", dr_queue_installation(w->queue));
+    json_t *owner =
+        json_pack("{s:s, s:s*}", "installation", dr_queue_installation(w->queue), "state", state);
     w->has_changes = true;
     w->is_claimed = true;
     return save(w->io.place, owner_name, owner, err);
@@ -209,10 +221,17 @@ static enum dr_code inherit_records(struct tier_work *w, const struct adoption *
                                     struct dr_err *err)
 {
     DR_AUTO(json) json_t *record = nullptr;
-    bool is_claimed = false;
+    DR_AUTO(json) json_t *owner = nullptr;
+    DR_AUTO(free) char *own_state = name_state(w->queue);
     DR_TRY(load(w->io.place, inherited_name, out, err));
-    if (tier_check_owner(w->queue, w->io.place, &is_claimed, &(struct dr_err){}) == DR_OK) {
+    DR_TRY(load(w->io.place, owner_name, &owner, err));
+    if (dr_json_has_text(owner, "installation", dr_queue_installation(w->queue))) {
         return DR_OK;
+    }
+    const char *state = dr_json_get_text(owner, "state");
+    if (state != nullptr && !dr_is_same_text(state, own_state) && access(state, F_OK) == 0) {
+        return dr_fail(err, DR_REFUSED,
+                       "its owner still has the state %s; if that is given up, remove it", state);
     }
     DR_TRY(load(w->io.place, record_name, &record, err));
     *out = *out != nullptr ? *out : json_array();
@@ -356,7 +375,7 @@ static json_t *describe_adoption(const char *place, const struct adoption *a, en
 {
     const size_t left = json_object_size(a->imported);
     if (rc != DR_OK) {
-        return json_sprintf("%s; import again to adopt it", why->msg);
+        return json_sprintf("%s. Import again to adopt the tier", why->msg);
     }
     if (left == 0) {
         return json_sprintf("this installation has adopted the cold tier %s", place);

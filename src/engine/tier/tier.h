@@ -80,6 +80,7 @@ struct dr_tier_edit {
     const char *keep;
     const char *table;     /* its new name, with or without its schema */
     const char *from, *to; /* a column's old name, and its new one or NULL if it was dropped */
+    const char *personal, *not_personal; /* a column that the table has lost */
     bool is_dropped;
 };
 /* The rows that would go at once under that age, unless they are held. */

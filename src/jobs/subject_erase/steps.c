@@ -389,6 +389,7 @@ static void plan_tiers(struct preparer *p)
     }
     if (json_array_size(rows) > 0) {
         p->erasure->tier_rows = json_incref(rows);
+        s->is_found[0] |= json_array_size(s->people) == 1; /* of several, it is not known who */
     }
     subject_former_report(s, &p->archives);
 }

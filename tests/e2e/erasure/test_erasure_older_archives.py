@@ -13,7 +13,7 @@ import redis_site
 from erasure_shop import ANN, QUOTED_ANN, SHOP, Shop, ids, open_site, places
 from harness import DROVER, KILLED, UNHEALTHY, case, cases, run_cases, same
 from read_archive import read_archive
-from s3_client import why_no_bucket
+from s3_client import send, why_no_bucket
 from secrecy import MARK, Vault
 
 
@@ -68,7 +68,6 @@ def a_torn_frame_is_written_again(site):
     with open(folder / frame["name"], "r+b") as segment:
         segment.seek(frame["end"] - 20)
         segment.write(bytes(20))
-    shop.json("subject", "finalize", erasure, "--yes")
     shop.json("rollback", older, "--yes")
     same(ids(shop, "invoices"), [2])
 
@@ -94,6 +93,15 @@ def an_address_in_another_persons_archived_row_is_found(site):
 
 
 @case("sqlite")
+def a_handle_is_found_like_an_address(site):
+    shop = Shop(site, sql=SHOP + """UPDATE users SET email = '@ann:example.org' WHERE id = 7;
+        UPDATE items SET what = '@ann:example.org' WHERE id = 4; UPDATE items SET what = 'to @ann:example.org.'
+        WHERE id = 5; INSERT INTO items VALUES (6, 4, '@ann:example.org.uk');""")
+    found, = shop.certificate(shop.erase(who="@ann:example.org", code=UNHEALTHY))["still_found"]
+    same((found["column"], found["items"]), ("what", 2))
+
+
+@case("sqlite")
 def the_parts_of_a_large_redis_key_go_too(site):
     with contextlib.closing(redis_site.Site(DROVER, "redis-server", os.path.dirname(site.folder))) as servers:
         redis = servers.server()
@@ -101,7 +109,9 @@ def the_parts_of_a_large_redis_key_go_too(site):
         redis.many(("RPUSH", key, text * (1000000 // len(text)))
                    for key, text in (("feed:7", MARK), ("feed:70", "b")) for _ in range(6))
         older = shop.json("redis", "purge", "--url", redis.url, "--match", "feed:*", "--allow-all", "--yes")["id"]
-        shop.erase_finally()
+        erasure = shop.erase()
+        shop.json("subject", "finalize", erasure, "--yes", fault="archive.rewrite.written=kill", code=KILLED)
+        shop.json("subject", "finalize", erasure, "--yes")
         same(has_ann(shop, older), [False])
         shop.json("rollback", older, "--yes")
         same(redis.client.keys(), {b"feed:70"})
@@ -125,6 +135,20 @@ def an_archive_in_a_bucket_is_rewritten(site):
     assert MARK not in stranger.run("archive", "show", path).stdout
     items = machine.drover("rollback", older, "--yes")["items"]
     same((items["undone"], items["left_out"]), (1, 1))
+
+
+@case("postgres")
+def the_parts_of_a_large_object_go_too(site):
+    os.environ.update(site.aws)
+    shop = Shop(site, find=lambda url: {**places(url), "files": {"store": "s3://drover", "keys": "films/{users.id}"}})
+    films = {"/drover/films/7": MARK.encode() * 500000, "/drover/films/70": b"b" * 5000000}
+    for path, film in films.items():
+        send("PUT", path, film)
+    older = shop.json("s3", "purge", "--url", "s3://drover", "--prefix", "films/", "--allow-all", "--yes")["id"]
+    shop.erase_finally()
+    same(has_ann(shop, older), [False])
+    same(shop.json("rollback", older, "--yes")["items"]["left_out"], 1)
+    assert send("GET", "/drover/films/70")[1] == films["/drover/films/70"]
 
 
 if __name__ == "__main__":

@@ -9,7 +9,7 @@ import functools
 from typing import Callable
 
 from sim_application import POLICY, POLICY_AGE_DAYS, addresses_of
-from sim_rows import (STAMP, OneOf, children, keys_of, mentioning, unlink, with_ancestors, with_descendants,
+from sim_rows import (MASK, STAMP, OneOf, children, keys_of, mentioning, unlink, with_ancestors, with_descendants,
                       with_values)
 from sim_subject import Subject
 
@@ -369,8 +369,7 @@ class Erasure(Job):
             people = {("people", subject.person) for subject in subjects} & rows.keys()
             return {key for key in people if ("profiles", rows[key].get("profile_id")) in profiles}
 
-        masked = {"person_id": None, "title": "erased"}
-        return [take_listed(lambda rows: keys_of(items(rows), "posts"), lambda row: masked),
+        return [take_listed(lambda rows: keys_of(items(rows), "posts"), lambda row: MASK),
                 take_listed(mentions, unlink, is_counted=False),
                 take_listed(losing_their_profile, lambda row: {"profile_id": None}, is_counted=False),
                 take_listed(lambda rows: {key for key in items(rows) if key[0] != "posts"})]
@@ -487,8 +486,7 @@ FILES = [File("reprice.sql", (RAISE_PRICES, Purge(even("orders")))),
          File("checked.sql", (dataclasses.replace(RAISE_PRICES, assignments=(f"price = price + {VARIABLE}",)), CANCEL),
               check="SELECT status, sum(price) FROM orders GROUP BY status;\n"),
          File("rank.sql", (Ranking(OPEN), Purge(even("orders"))))]
-ERASURES = [Erasure(1, True), Erasure(1, False), Erasure(2, False), Erasure(3, True),
-            Erasure(1, True)]
+ERASURES = [Erasure(1, True), Erasure(1, False), Erasure(2, False), Erasure(3, True), Erasure(1, True)]
 HOLDS = [hold_rows("orders", "person_id = 1", lambda row, rows: row["person_id"] == 1),
          hold_rows("orders", "person_id IN (SELECT id FROM people WHERE team = 1)",
                    lambda row, rows: is_in_team(row["person_id"], rows)),

@@ -20,6 +20,7 @@ LINKS = {
 MENTIONS = {"edited_by", "uploader_id", "account_id"}  # the links with ON DELETE SET NULL; a table has one at most
 STAMP = "updated_at"  # a trigger sets it
 ADDED_COLUMNS = {"channel": "web"}  # what a migration adds, with its default
+MASKED_TABLE, MASK = "posts", {"person_id": None, "title": "erased"}  # by every map
 
 
 class Anything:

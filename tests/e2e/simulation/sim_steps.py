@@ -7,10 +7,12 @@ the newest."""
 import dataclasses
 import datetime
 import json
+import pathlib
 import shlex
 import signal
 
 from harness import BLOCKED, DONE, EARLY, INPUT, INTERRUPTED, KILLED, NOT_FOUND, REFUSED, ROLLED_BACK, UNHEALTHY
+from read_archive import read_archive
 from sim_application import MAP_FILE, MAP_WITH_LINKED_TABLES, NAMES, OLD_MAP, POLICY, WRITES
 from sim_database import TEXT
 from sim_jobs import (ERASURES, FAMILY_PURGES, FILES, HOLDS, LINKED_PURGES, LIST_PURGE, MASKS, PURGES, UPDATES, File,
@@ -407,6 +409,22 @@ def finalize(history, which, way=None):
         history.conclude(answer, expiring=[operation, *withdrawn] if operation.subjects else [])
         if answer.code == DONE and operation.subjects:
             history.reports.check_archive(operation)
+            check_no_file_has(history, operation)
+
+
+def check_no_file_has(history, erasure):
+    """A verified person is in no file. An archive that a hold keeps, or that is in use, gets its turn later."""
+    model = history.model
+    if not erasure.is_verified or erasure.last_status != "done" or model.holds or model.unfinished():
+        return
+    addresses = {address.encode() for subject in erasure.subjects for address in subject.emails}
+    for operation in known(history):
+        folder = pathlib.Path(history.terminal.folder, f"data/archive/op-{operation.number}")
+        if operation.order < erasure.order and not operation.subjects and (folder / "manifest.json").exists():
+            items = [bytes.fromhex(item["key"] + (item["value"] or ""))
+                     for frame in read_archive(folder) for item in frame["items"]]
+            if any(address in item for address in addresses for item in items):
+                history.violate(4, "a verified person is in the file of an archive", operation)
 
 
 @step(1, which=[*BACK, LAST])
@@ -591,6 +609,28 @@ def begin_with_a_tier(history, archive_days=None, has_small_rounds=False):
     history.application.write_policy(history.tier.keys(PolicyRun()))
     if has_small_rounds:
         history.terminal.set_limit("tier.round_bytes=limit:100")
+
+
+def erase_after_a_rename(history, job):
+    """The model knows one name for each column, so the old one comes back as soon as drover has answered."""
+    database, terminal, give = history.database, history.terminal, history.terminal.run
+    the_map = terminal.read(MAP_FILE)
+
+    def rename(old, new):
+        database.execute(f"ALTER TABLE orders RENAME COLUMN {old} TO {new}")
+        terminal.write(MAP_FILE, the_map.replace("orders.person_id", f"orders.{new}"))
+        give("subject", "review", "--quiet")
+
+    def give_once(*words, fault=None):
+        terminal.run = give
+        rename("person_id", "buyer_id")
+        answer = give(*words, fault=fault)
+        rename("buyer_id", "person_id")
+        return answer
+
+    terminal.run = give_once
+    run_job(history, job, None)
+    finalize(history, 0)
 
 
 STEPS_THAT_WRITE_A_TIER = (purge, purge_a_long_list, purge_a_linked_table, purge_with_children, run_policy, resume,

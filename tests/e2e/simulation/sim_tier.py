@@ -12,7 +12,7 @@ import pathlib
 from conda import find_programs
 from harness import DONE, run_command
 from sim_jobs import PolicyRun, Purge, PurgeElsewhere
-from sim_rows import ANYTHING, STAMP, OneOf, matches, mention_in
+from sim_rows import ANYTHING, MASK, MASKED_TABLE, STAMP, OneOf, matches, mention_in
 
 PLACE = "tier"
 TIME_COLUMN, TABLES_WITH_TIME = "created", ("orders", "log")
@@ -47,11 +47,16 @@ class Entry:
             expected[column] = ANYTHING
         elif column and ("people", expected[column]) in self.erased:
             expected[column] = OneOf([expected[column], None])
+        if key[0] == MASKED_TABLE and key in self.erased:
+            expected |= {column: OneOf([expected[column], value]) for column, value in MASK.items()}
         values = {column: value for column, value in row.items() if value is not None}
         return key == self.change.key and matches(expected, values)
 
     def may_be_there(self):
-        return not self.objection and (not self.erasure or self.operation.is_expired)
+        return not self.objection and (not self.erasure or self.operation.is_expired or self.is_masked())
+
+    def is_masked(self):
+        return self.change.key[0] == MASKED_TABLE
 
     def __repr__(self):
         return f"{self.change.key} of {self.operation}"
@@ -123,7 +128,8 @@ class Tier:
         erased, is_behind = self.model.perhaps_erased(purge), self.is_behind(purge)
         for change in purge.changes:
             if change.after is None:
-                is_open = change.is_doubtful or change.is_undone or change.was_in_place or change.key in erased
+                may_be_erased = change.key in erased and change.key[0] != MASKED_TABLE  # which the maps keep
+                is_open = change.is_doubtful or change.is_undone or change.was_in_place or may_be_erased
                 objection = None if is_behind else self.objection_to(purge, change)
                 erasure = self.final_erasure_of(change)
                 yield Entry(purge, change, not (is_open or is_behind), objection, erasure, erased)
@@ -172,7 +178,7 @@ class Tier:
             if entry:
                 unmatched.remove(entry)
                 if is_settled:
-                    self.check_entry(entry, file)
+                    self.check_entry(entry, row, file)
             elif not any(entry.fits(key, row) for entry in entries):
                 if is_settled:
                     self.violate(8, "the tier has a row that no purge has deleted", row)
@@ -187,10 +193,11 @@ class Tier:
         if row["drover_raw"] is not None:
             self.violate(8, "a value does not fit its column in the tier", row)
 
-    def check_entry(self, entry, file):
+    def check_entry(self, entry, row, file):
+        has_mask = entry.is_masked() and all(row.get(column) == value for column, value in MASK.items())
         if entry.objection:
             self.violate(8, entry.objection, f"{entry} in {file}")
-        elif entry.erasure and not self.is_admitted(entry.erasure, entry.operation, file):
+        elif entry.erasure and not has_mask and not self.is_admitted(entry.erasure, entry.operation, file):
             self.violate(8, "an erased person stays in the tier", f"{entry} in {file}, after {entry.erasure}")
 
     def is_admitted(self, erasure, purge, file):
@@ -228,4 +235,4 @@ class Tier:
             elif entry.erasure and entry.operation.is_expired:
                 yield "a certificate names files of the tier"
             elif entry.erasure:
-                yield "an erased person leaves the tier"
+                yield "a masked row stays in the tier" if entry.is_masked() else "an erased person leaves the tier"

@@ -6,7 +6,7 @@ it has finished. Where the manual allows two outcomes, there is no such one form
 import collections
 import dataclasses
 
-from sim_rows import ANYTHING, STAMP, matches, mention_in, parents, unlink, with_values
+from sim_rows import ANYTHING, MASK, MASKED_TABLE, STAMP, matches, mention_in, parents, unlink, with_values
 
 
 @dataclasses.dataclass
@@ -64,6 +64,11 @@ class Undo:
                 outcome.allowed.append(with_values(earlier, old_values(first)))
             outcome.allowed.append(earlier)
             outcome.undone.append((change, earlier))
+        if not row and key[0] == MASKED_TABLE and key in self.model.perhaps_erased(self.source):
+            masked = changes[-1].before | MASK  # as a final erasure leaves it in the archive of a cold tier
+            outcome.allowed.append(masked)
+            outcome.undone.append((changes[-1], masked))
+            outcome.is_certain = False
         if row and key in self.spared:
             outcome.is_certain = False
         return outcome

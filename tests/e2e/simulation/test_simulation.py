@@ -224,10 +224,13 @@ def the_tier_follows_undos_and_erasures(site):
     killed, resume = run(sim_steps.purge, "tier.written@1=kill", job=PURGES[1]), run(sim_steps.resume, back=0)
     erase, restore = run(sim_steps.erase, job=ERASURES[0]), run(sim_steps.restore_a_row, which=0, row=0)
     finalize, expire = run(sim_steps.finalize, "tier.committed@1=kill", which=0), (sim_steps.expire, {"which": 0})
+    erase_bob, rename = run(sim_steps.erase, job=ERASURES[2]), (sim_steps.erase_after_a_rename, {"job": ERASURES[0]})
     killed_restore, stop = run(sim_steps.restore_a_row, "restore.after@1=kill", which=0, row=0), (sim_steps.stop, {})
     for moves, shape in (([family, restore, killed, resume], "rows come back from the tier"),
                          ([purge, killed_restore, stop], "rows come back from the tier"),
                          ([purge, family, erase, finalize], "an erased person leaves the tier"),
+                         ([family, erase_bob, finalize], "a masked row stays in the tier"),
+                         ([purge, rename], "an erased person leaves the tier"),
                          ([purge, expire, erase, finalize], "a certificate names files of the tier")):
         game = Game(site, [(sim_steps.begin_with_a_tier, {}), *moves], lambda name: name in KNOWN_FAULTS)
         same(game.violation, None, game.script)

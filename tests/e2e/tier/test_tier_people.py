@@ -44,9 +44,9 @@ class Shop(Site):
     def rename(self, table, column, name):
         self.sql(f"ALTER TABLE {table} RENAME COLUMN {column} TO {name};")
 
-    def erase(self, *options, bills="invoices", owner="user_id", visitor="visitor", **how):
+    def erase(self, *options, bills="invoices", owner="user_id", visitor="visitor", more_masks=None, **how):
         path = pathlib.Path(f"{self.folder}-map.json")
-        mask = {owner: None, "name": {"text": "erased"}, "phone": {"hash": ""}}
+        mask = {owner: None, "name": {"text": "erased"}, "phone": {"hash": ""}} | (more_masks or {})
         owners = [f"{bills}.{owner}", f"visits.{visitor}", "follows.follower", "follows.followed"]
         path.write_text(json.dumps({
             "version": 3, "identities": ["email"], "stores": {"shop": self.url}, "links": {"shop": [{"owner": owners}]},
@@ -141,6 +141,40 @@ def somebody_decides_where_drover_cannot_tell(site):
 
 
 @case("sqlite")
+def a_dropped_column_of_a_masked_row_needs_a_decision(site):
+    site.sql("ALTER TABLE invoices ADD street TEXT DEFAULT 'Elm Street';")
+    site.move("invoices", "id <= 3")
+    site.sql("ALTER TABLE invoices DROP street;")
+    assert "--personal street" in site.erase(code=REFUSED).stderr
+    site.lake.run("tier", "--table", "invoices", "--personal", "street")
+    site.erase()
+    site.lake.run("tier", "--table", "invoices", "--rename-to", "bills")  # during the undo period
+    assert site.finalize()["verified"]
+    same(site.lake.query("SELECT id, name FROM invoices WHERE street IS NULL ORDER BY id"), [[1, "erased"], [3, None]])
+
+
+@case("sqlite")
+def a_mask_in_json_leaves_the_other_members_as_they_are(site):
+    document = '{"price": 19.99, "buyer": {"phone": %s, "number": 123456789012345678901234567890}}'
+    site.sql(f"""ALTER TABLE invoices ADD facts JSON; UPDATE invoices SET facts = '{document % '"555"'}';""")
+    site.move("invoices", "id <= 2")
+    site.erase(more_masks={"facts.buyer.phone": None})
+    site.finalize()
+    same(site.lake.rows("invoices", "facts"), [document % "null", document % '"555"'])
+
+
+@case("postgres")
+def the_dropped_table_of_another_tenant_is_not_a_renamed_one(site):
+    site.sql("""CREATE SCHEMA other; CREATE TABLE other.visits (LIKE visits INCLUDING ALL);
+                INSERT INTO other.visits SELECT * FROM visits;""")
+    site.move("visits", "id <= 2", "--database", "other")
+    site.sql("DROP SCHEMA other CASCADE;")
+    site.erase()
+    assert site.finalize()["verified"]
+    same(site.lake.rows("visits", "id"), ["1", "2"])
+
+
+@case("sqlite")
 def what_stays_in_the_tier_is_not_verified(site):
     site.sql(f"""UPDATE visits SET page = '/mail?to={ANN}' WHERE id = 2;
         CREATE TABLE likes (id INTEGER PRIMARY KEY, user_id INTEGER); INSERT INTO likes VALUES (1, 1), (2, 2);""")
@@ -171,6 +205,8 @@ def a_place_has_one_owner_until_an_import_adopts_it(site):
     site.move("invoices", "id = 3")
     site.move("visits", "id <= 2", "--tier-mask", "page=null")
     lost = f"{site.data}-lost"
+    run_drover(f"{site.data}-trial", "archive", "import", f"{site.data}/archive")  # which takes nothing away
+    site.lake.run("tier", "--repair")
     os.rename(site.data, lost)
     site.move("visits", "id = 4", code=REFUSED)
     same(len(site.rows("visits")), 2)

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "adapters/redis/description/keys_private.h"
+#include "adapters/redis/redis_private.h"
 
 enum { KEY, TYPE, VALUE, EXPIRES_AT, PART, COLUMNS };
 constexpr size_t ARENA_BYTES = 1024;
@@ -156,7 +157,18 @@ static enum dr_code next(void *state, const struct dr_value **value_out, struct 
     return DR_OK;
 }
 
+static void add_parts(const struct dr_archive_item *item, struct dr_str *out)
+{
+    const struct dr_item stored = {.value = item->value, .value_len = item->value_len};
+    struct redis_value value = {};
+    if (redis_value_decode(&stored, &value, nullptr) == DR_OK && value.is_big) {
+        const struct dr_rows_span span = {value.big.first_part, value.big.part_count};
+        dr_str_addn(out, &span, sizeof span);
+    }
+}
+
 const struct rows_decoder rows_redis_decoder = {
+    .add_parts = add_parts,
     .encoding = "redis-key",
     .describe = describe,
     .add_key = add_key,

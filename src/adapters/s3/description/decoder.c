@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "adapters/s3/objects.h"
+#include "adapters/s3/objects_private.h"
 #include "archive/rows/decoder.h"
 #include "data/filter.h"
 
@@ -153,7 +154,21 @@ static enum dr_code next(void *state, const struct dr_value **value_out, struct 
     return DR_OK;
 }
 
+static void add_parts(const struct dr_archive_item *item, struct dr_str *out)
+{
+    DR_AUTO(json) json_t *history = dr_objects_history(item->value, item->value_len);
+    DR_JSON_EACH (version, history) {
+        const uint64_t bytes = dr_json_get_count(version, "bytes");
+        const struct dr_rows_span span = {dr_json_get_count(version, "first_part"),
+                                          (bytes + OBJECTS_PART_BYTES - 1) / OBJECTS_PART_BYTES};
+        if (json_object_get(version, "first_part") != nullptr) {
+            dr_str_addn(out, &span, sizeof span);
+        }
+    }
+}
+
 const struct rows_decoder rows_objects_decoder = {
+    .add_parts = add_parts,
     .encoding = DR_OBJECTS_ENCODING,
     .describe = describe,
     .add_key = add_key,

@@ -32,6 +32,10 @@ const struct dr_option dr_cli_tier_options[] = {
     {"rename", "OLD=NEW", "with --table: this column has another name now", .type = DR_OPT_TEXT},
     {"dropped-column", "COL", "with --table: this column is gone, and has no other name",
      .type = DR_OPT_TEXT},
+    {"personal", "COL", "with --table: erasures clear this dropped column in masked rows",
+     .type = DR_OPT_TEXT},
+    {"not-personal", "COL", "with --table: erasures leave this dropped column as it is",
+     .type = DR_OPT_TEXT},
     {},
 };
 
@@ -158,9 +162,12 @@ static enum dr_code read_edit(const struct dr_cli *c, struct dr_tier_edit *out, 
     *out = (struct dr_tier_edit){.keep = dr_args_text(c->args, "keep", nullptr),
                                  .table = dr_args_text(c->args, "rename-to", nullptr),
                                  .from = dr_args_text(c->args, "dropped-column", nullptr),
+                                 .personal = dr_args_text(c->args, "personal", nullptr),
+                                 .not_personal = dr_args_text(c->args, "not-personal", nullptr),
                                  .is_dropped = dr_args_has(c->args, "dropped")};
     *count_out = (out->keep != nullptr) + (out->table != nullptr) + (out->from != nullptr) +
-                 out->is_dropped + (rename != nullptr);
+                 (out->personal != nullptr) + (out->not_personal != nullptr) + out->is_dropped +
+                 (rename != nullptr);
     if (out->keep != nullptr && !dr_age_parse_span(out->keep, &(struct dr_age_span){})) {
         return dr_fail(err, DR_USAGE, "--keep: expected an age such as 7y, or forever");
     }

@@ -6,6 +6,7 @@
 
 #include "archive/rows/cell.h"
 #include "base/array.h"
+#include "base/json_scan.h"
 #include "base/words.h"
 #include "engine/operation/mask_key.h"
 #include "engine/privacy/erasure/erasure_private.h"
@@ -183,41 +184,42 @@ static void mask_column(const struct masking *g, uint32_t column)
     }
 }
 
-/* Returns whether the document has changed. */
-static bool mask_member(const struct masking *g, json_t *object, const char *path)
+static struct dr_json_span find_member(struct dr_json_span span, const char *path)
 {
-    for (const char *dot = strchr(path, '.'); dot != nullptr; dot = strchr(path, '.')) {
-        object = json_object_getn(object, path, (size_t)(dot - path));
-        path = dot + 1;
+    while (span.at != nullptr && *path != '\0') {
+        const size_t bytes = strcspn(path, ".");
+        DR_AUTO(free) char *name = dr_asprintf("%.*s", (int)bytes, path);
+        span = dr_json_scan_member(span, name);
+        path += bytes + (path[bytes] == '.');
     }
-    const json_t *member = json_object_get(object, path);
-    if (member == nullptr || json_is_null(member)) {
-        return false;
-    }
-    DR_AUTO(free) char *dumped = json_dumps(member, JSON_ENCODE_ANY | JSON_COMPACT);
-    const char *old = json_is_string(member) ? json_string_value(member) : dr_or_empty(dumped);
-    const char *masked = masked_text(g, old, DR_LOGICAL_TEXT);
-    if (dr_is_same_text(masked, old)) {
-        return false;
-    }
-    return json_object_set_new(object, path,
-                               masked == nullptr ? json_null() : json_string(masked)) == 0;
+    return span;
 }
 
-/* A document that cannot be parsed may have the member anywhere, so all of it goes. */
+/* Replaces only the member's text, so that all other numbers keep their digits. */
 static void mask_document(const struct masking *g, uint32_t column, const char *path)
 {
     const struct dr_archived_row *row = g->item->row;
     DR_AUTO(str) struct dr_str text = {};
     dr_cell_add_text(row->table, column, &row->value[column], &text);
-    DR_AUTO(json)
-    json_t *document = json_loadb(dr_str_text(&text), text.len, JSON_DECODE_ANY, nullptr);
-    if (document != nullptr && !mask_member(g, document, path)) {
+    const struct dr_json_span member =
+        find_member(dr_json_scan_value(dr_str_text(&text), text.len), path);
+    if (member.at == nullptr || dr_json_span_is(member, "null")) {
         return;
     }
-    DR_AUTO(free) char *dumped = json_dumps(document, JSON_ENCODE_ANY);
-    const char *masked = dumped == nullptr ? nullptr : dr_arena_strdup(g->changes->arena, dumped);
-    erasure_change_value(g->changes, row, column, typed_value(masked, DR_LOGICAL_JSON));
+    DR_AUTO(json) json_t *parsed = json_loadb(member.at, member.len, JSON_DECODE_ANY, nullptr);
+    const char *old = json_is_string(parsed)
+                          ? json_string_value(parsed)
+                          : dr_arena_printf(g->changes->arena, "%.*s", (int)member.len, member.at);
+    const char *masked = masked_text(g, old, DR_LOGICAL_TEXT);
+    if (dr_is_same_text(masked, old)) {
+        return;
+    }
+    DR_AUTO(json) json_t *value = masked == nullptr ? json_null() : json_string(masked);
+    DR_AUTO(free) char *dumped = json_dumps(value, JSON_ENCODE_ANY);
+    const char *whole =
+        dr_arena_printf(g->changes->arena, "%.*s%s%s", (int)(member.at - text.data), text.data,
+                        dumped != nullptr ? dumped : "null", member.at + member.len);
+    erasure_change_value(g->changes, row, column, typed_value(whole, DR_LOGICAL_JSON));
 }
 
 static void apply_mask(const struct masking *g)

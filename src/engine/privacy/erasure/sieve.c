@@ -361,8 +361,8 @@ static bool mask_row(struct sieve *s, struct erasure_item *item)
 enum dr_code sieve_judge(struct sieve *s, const struct dr_archived_row *row,
                          enum erasure_owner *out, struct dr_err *err)
 {
-    struct erasure_item item = {
-        .row = row, .fit = s->fit, .at = row->archived_at != 0 ? row->archived_at : s->origin.at};
+    struct erasure_item item = erasure_item_of(row, s->origin.at);
+    item.fit = s->fit;
     struct erasure_item after = item;
     after.is_after = row->table->is_update;
     enum dr_code rc = DR_OK;

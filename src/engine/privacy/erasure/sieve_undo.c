@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "archive/writer/rewrite.h"
 #include "base/date.h"
 #include "base/json_build.h"
 #include "data/document.h"
@@ -14,6 +15,7 @@
 #include "engine/queue/legal_holds.h"
 #include "engine/queue/policies.h"
 #include "engine/queue/step_env.h"
+#include "engine/queue/tier.h"
 #include "engine/undo/undo.h"
 
 static enum dr_code report(const struct dr_step_env *env, int64_t op_id,
@@ -212,7 +214,7 @@ static enum dr_code list_erased(struct dr_archive_reader *reader, int64_t step_i
         DR_TRY(rc == DR_CORRUPT ? DR_OK : rc); /* the undo reports a damaged frame */
         dr_err_clear(err);
         for (uint64_t i = 0; i < count; i++) {
-            if (item[i].is_erased && item[i].outcome != DR_ARCHIVE_STAYED) {
+            if (item[i].is_erased && item[i].was_taken) {
                 dr_choice_add_item(out, step_id, n, i);
             }
         }
@@ -220,10 +222,29 @@ static enum dr_code list_erased(struct dr_archive_reader *reader, int64_t step_i
     return DR_OK;
 }
 
+/* DR_BUSY if frames may be changing under the undo's reader. A rewriter that begins later leaves
+ * this archive alone, because its operation is in use. */
+static enum dr_code guard_rewrite(const struct dr_step_env *env, struct dr_err *err)
+{
+    int64_t erasures = 0;
+    bool is_changing = false;
+    if (env->queue == nullptr || env->undo->restore.mode != DR_RESTORE_WRITE) {
+        return DR_OK;
+    }
+    DR_TRY(dr_queue_tier_erasures(env->queue, &erasures, err));
+    DR_TRY(erasures == 0 ? DR_OK : dr_queue_is_rewriting(env->queue, &is_changing, err));
+    if (erasures != 0 && !is_changing) {
+        DR_TRY(dr_archive_recover_rewrite(&env->archive, &is_changing, err));
+    }
+    return is_changing ? dr_fail(err, DR_BUSY, "erased people are being taken out of the archives")
+                       : DR_OK;
+}
+
 enum dr_code dr_erasure_find_left_out(const struct dr_step_env *env, const struct dr_lease *l,
                                       struct dr_archive_reader *reader, struct dr_choice *out,
                                       struct dr_err *err)
 {
+    DR_TRY(guard_rewrite(env, err));
     DR_TRY(reader == nullptr ? DR_OK : list_erased(reader, l->step_id, out, err));
     return env->undo->restore.mode == DR_RESTORE_COMPARE ? DR_OK : sift_step(env, l, out, err);
 }

@@ -411,8 +411,7 @@ static enum dr_code follow_table(struct tracing *t, const struct dr_op *op, stru
         return DR_OK;
     }
     while (row != nullptr) {
-        struct erasure_item item = {
-            .row = row, .at = row->archived_at != 0 ? row->archived_at : op->created_at};
+        struct erasure_item item = erasure_item_of(row, op->created_at);
         const enum dr_code rc = follow_item(t, op, is_settled, &returns, &item, err);
         const enum dr_code ended = erasure_item_fini(&item, rc == DR_OK ? err : nullptr);
         DR_TRY(rc != DR_OK ? rc : ended);

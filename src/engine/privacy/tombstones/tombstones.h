@@ -101,6 +101,15 @@ struct erasure_item { /* zeroed but for the first members; release it with erasu
     bool is_late; /* it has matched a traced value, but was archived after the source of that */
     bool has_failed;
 };
+
+/* `begun_at` is that of the row's operation, for a frame that has no time of its own. */
+static inline struct erasure_item erasure_item_of(const struct dr_archived_row *row,
+                                                  dr_wall_ms begun_at)
+{
+    return (struct erasure_item){.row = row,
+                                 .at = row->archived_at != 0 ? row->archived_at : begun_at};
+}
+
 /* DR_OK unless item->has_failed, which means that a result of an earlier call may be incomplete. */
 DR_MUST enum dr_code erasure_item_fini(struct erasure_item *item, struct dr_err *err);
 bool erasure_place_has_table(const struct erasure_place *place,

@@ -211,6 +211,17 @@ static void take_holder(struct queue_statement *st, void *holder)
     dr_copy_text(holder, 2 * (size_t)DR_NAME_BYTES, dr_q_text(st, 0));
 }
 
+enum dr_code dr_queue_is_rewriting(struct dr_queue *q, bool *is_out, struct dr_err *err)
+{
+    static const char sql[] = "SELECT holder FROM tier_places WHERE place='" DR_LOCK_OF_REWRITES
+                              "' AND held_until>?1 AND held_until<?2";
+    const dr_wall_ms now = dr_queue_now(q);
+    char holder[2 * DR_NAME_BYTES] = "";
+    DR_TRY(dr_q_each(&q->r, take_holder, holder, err, sql, "ii", now, now + INT64_C(2) * LOCK_MS));
+    *is_out = may_be_alive(holder);
+    return DR_OK;
+}
+
 /* An end too far ahead was written before the clock was set back. */
 static enum dr_code run_lock(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {

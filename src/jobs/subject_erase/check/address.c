@@ -19,9 +19,24 @@ static bool continues_address(const char *text, size_t i)
            (strchr(".-'", text[i]) != nullptr && i > 0 && is_letter(text[i - 1]));
 }
 
+/* Whether a handle such as @ann:example.org begins at `sign`, and is a key of `set`. */
+static bool is_handle(const json_t *set, const char *text, const char *sign)
+{
+    size_t bytes = 1;
+    while (is_letter(sign[bytes]) ||
+           (sign[bytes] != '\0' && strchr(".:_-=", sign[bytes]) != nullptr &&
+            is_letter(sign[bytes + 1]))) {
+        bytes++;
+    }
+    return (sign == text || !is_letter(sign[-1])) && json_object_getn(set, sign, bytes) != nullptr;
+}
+
 bool subject_has_address(const json_t *set, const char *text)
 {
     for (const char *sign = strchr(text, '@'); sign != nullptr; sign = strchr(sign + 1, '@')) {
+        if (is_handle(set, text, sign)) {
+            return true;
+        }
         const size_t at = (size_t)(sign - text);
         size_t upto = at + 1;
         while (is_letter(text[upto]) || text[upto] == '-' ||

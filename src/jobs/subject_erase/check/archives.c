@@ -127,8 +127,7 @@ static void count_item(struct searcher *s, const struct dr_archived_row *row, co
 
 static bool is_kept(const struct searcher *s, const struct dr_archived_row *row)
 {
-    struct erasure_item item = {.row = row,
-                                .at = row->archived_at != 0 ? row->archived_at : s->op->created_at};
+    struct erasure_item item = erasure_item_of(row, s->op->created_at);
     const bool is_own = erasure_item_action(&item, s->marks) != ERASURE_NO_ACTION;
     return erasure_item_fini(&item, nullptr) == DR_OK && is_own;
 }
@@ -205,12 +204,22 @@ static enum dr_code search_table(struct searcher *s, struct dr_rows *rows,
 
 /* ---- archives ---- */
 
+/* As in the live store, a schema without a place of the map is somebody else's. */
+static bool is_in_scope(const struct searcher *s, const struct dr_archived_table *table)
+{
+    const json_t *schemas = json_object_get(s->command, "databases");
+    return table->kind != DR_ARCHIVED_SQL_ROW || table->shape.schema == nullptr ||
+           json_object_get(schemas, table->shape.schema) != nullptr ||
+           s->sieve.concerns(s->sieve.arg, table);
+}
+
 static enum dr_code search_archive(struct searcher *s, struct dr_err *err)
 {
     struct dr_rows *rows = nullptr;
     enum dr_code rc = dr_archive_view_open_whole(s->queue, s->op, &rows, err);
     for (uint32_t i = 0; rc == DR_OK && i < dr_rows_table_count(rows); i++) {
-        rc = search_table(s, rows, dr_rows_table_at(rows, i), err);
+        const struct dr_archived_table *table = dr_rows_table_at(rows, i);
+        rc = is_in_scope(s, table) ? search_table(s, rows, table, err) : DR_OK;
     }
     const struct dr_rows_gaps gaps = rc == DR_OK ? dr_rows_gaps(rows) : (struct dr_rows_gaps){};
     dr_rows_close(rows);

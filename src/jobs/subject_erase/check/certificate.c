@@ -332,6 +332,7 @@ static struct subject_findings read_findings(const json_t *command)
         .left_copies = dr_json_get_length(command, SUBJECT_KEY_COPIES),
         .repeated = dr_json_get_length(command, SUBJECT_KEY_REPEATED),
         .unmasked = is_reviewed ? 0 : dr_json_get_length(command, "unmasked"),
+        .items = dr_json_get_length(command, "tier_rows"),
         .people = people,
         .people_missing = finish == nullptr && people > known ? people - known : 0};
 }

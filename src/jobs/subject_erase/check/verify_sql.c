@@ -95,11 +95,12 @@ static void add_has_room_for_id(const struct verifier *v, const struct probe *pr
 }
 
 /* The same for a text with an @, also one that a URL has encoded once or twice. */
-static void add_has_at_sign(const struct verifier *v, const struct probe *probe, struct dr_str *sql)
+static void add_has_at_sign(const struct verifier *v, const struct probe *probe,
+                            const char *pattern, struct dr_str *sql)
 {
     add_column(" OR ", probe->column, dialect_of(v)->is_text, sql);
     add_column(" AND replace(replace(", probe->column, dialect_of(v)->lower, sql);
-    dr_str_add(sql, ", '%2540', '@'), '%40', '@') LIKE '%_@_%'");
+    dr_str_addf(sql, ", '%%2540', '@'), '%%40', '@') LIKE '%s'", pattern);
 }
 
 /* The same for JSON with a key such as "user_id" or "phone". Overwrites v->text. */
@@ -126,7 +127,7 @@ static void add_candidates(struct verifier *v, const struct target *t, struct dr
         } else if (probe->id_bytes > 0) {
             add_has_room_for_id(v, probe, sql);
         } else if (probe->is_free) {
-            add_has_at_sign(v, probe, sql);
+            add_has_at_sign(v, probe, "%@_%", sql); /* also a handle, as Matrix has them */
         }
         dr_str_add(sql, probe->is_free || probe->is_json ? " AND (1 = 0" : " OR (1 = 0");
         add_values(v, probe, sql);
@@ -143,7 +144,7 @@ static void add_anybody(const struct verifier *v, const struct target *t, struct
         if (probe->id_bytes > 0 && !dr_guess_is_key(t->table, probe->column)) {
             add_has_id_length(v, probe, sql);
         } else {
-            add_has_at_sign(v, probe, sql);
+            add_has_at_sign(v, probe, "%_@_%", sql);
         }
     }
 }

@@ -5,8 +5,9 @@
  * exists when it is planned. So the plan compares them with today's tables, and the record gets a
  * further place for each older set of names. Nothing that reads the record knows of renames.
  *
- * former:  {KEY: {"url", "table": today's, "was": its archived name, "columns": {TODAY'S:
- * ARCHIVED}}} unclear: {"TABLE" or "TABLE.COLUMN": {"url", "text": for people, "is_tier"}} */
+ * former:  {KEY: {"url", "table": today's, "was": its archived name,
+ *                 "columns": {TODAY'S: ARCHIVED}, "nulls": {ARCHIVED: null} that are gone}}
+ * unclear: {"TABLE" or "TABLE.COLUMN": {"url", "text": for people, "is_tier"}} */
 #include "jobs/subject_erase/walk/former.h"
 
 #include <string.h>
@@ -191,6 +192,49 @@ static void note_unclear_column(struct follower *f, const struct old_table *old,
     note_unclear(f, old, t, full_name(s, old->shape.table, gone), dr_str_text(&text));
 }
 
+static bool is_masked(const struct follower *f, const char *table)
+{
+    bool has_mask = false;
+    DR_EACH_PLACE (place, f->marks->nearby) {
+        has_mask |= place->mask != nullptr && dr_is_same_text(place->table, table);
+    }
+    return has_mask;
+}
+
+/* A masked row stays in the tier with the columns that its table has lost, and a map cannot name
+ * those. Adds the personal ones to `nulls`. */
+static void decide_gone_columns(struct follower *f, const struct old_table *old,
+                                const struct subject_table *t, const int *index, json_t *nulls)
+{
+    struct subject_search *s = f->search;
+    for (uint32_t at = 0; at < old->archived->column_count; at++) {
+        const char *name = old->archived->column[at].name;
+        const char *last_name = name;
+        bool is_gone = true;
+        for (uint32_t i = 0; i < old->shape.column_count; i++) {
+            if (old->archived_at[i] == at) {
+                is_gone = index[i] < 0;
+                last_name = old->shape.column[i].name;
+            }
+        }
+        const json_t *is_personal =
+            json_object_get(json_object_get(old->layout, "personal"), last_name);
+        const char *full = full_name(s, old->shape.table, last_name);
+        if (is_gone && json_is_true(is_personal)) {
+            subject_put(s, nulls, name, json_null());
+        } else if (is_gone && is_personal == nullptr &&
+                   json_object_get(f->archives->unclear, full) == nullptr) {
+            note_unclear(
+                f, old, t, full,
+                dr_arena_printf(s->arena,
+                                "it is gone from the table, so the map's mask cannot name it. "
+                                "Say whether erasures clear it: drover tier --table %s "
+                                "--personal %s, or --not-personal %s",
+                                old->folder, last_name, last_name));
+        }
+    }
+}
+
 static void follow_columns(struct follower *f, const struct old_table *old,
                            const struct subject_table *t)
 {
@@ -211,11 +255,15 @@ static void follow_columns(struct follower *f, const struct old_table *old,
     }
     const char *name = name_of(s, t->table);
     const char *was = full_name(s, old->archived->schema, old->archived->table);
-    if (json_object_size(columns) == 0 && strcmp(name, was) == 0) {
+    DR_AUTO(json) json_t *nulls = json_object();
+    if (old->layout != nullptr && is_masked(f, name)) {
+        decide_gone_columns(f, old, t, index, nulls);
+    }
+    if (json_object_size(columns) + json_object_size(nulls) == 0 && strcmp(name, was) == 0) {
         return;
     }
-    json_t *entry = json_pack("{s:s, s:s, s:s, s:O}", "url", t->url, "table", name, "was", was,
-                              "columns", columns);
+    json_t *entry = json_pack("{s:s, s:s, s:s, s:O, s:O}", "url", t->url, "table", name, "was", was,
+                              "columns", columns, "nulls", nulls);
     DR_AUTO(free) char *key = entry == nullptr ? nullptr : dr_json_text(entry);
     subject_put(s, f->archives->former, dr_or_empty(key), entry);
 }
@@ -356,6 +404,7 @@ static struct erasure_place former_place(struct subject_search *s, json_t *entry
         DR_JSON_MEMBERS (path, rule, p.mask) {
             subject_put(s, mask, former_path(a, columns, path), json_incref(rule));
         }
+        (void)json_object_update(mask, json_object_get(entry, "nulls"));
         subject_push(s, s->former_masks, mask);
         p.mask = mask;
     }
@@ -400,7 +449,7 @@ void subject_former_report(struct subject_search *s, const struct subject_archiv
         const char *where = is_tier ? "the cold tier" : "older archives";
         const char *text = dr_json_get_string(entry, "text");
         if (is_tier) {
-            dr_require_decision(s->warnings, DR_LOSS_DATA_AT_RISK, "unclear-rename", name,
+            dr_require_decision(s->warnings, DR_LOSS_DATA_AT_RISK, "unclear-migration", name,
                                 "the person may stay in the cold tier, which has %s: %s", name,
                                 text);
         }
