@@ -103,6 +103,11 @@ enum dr_code dr_tier_place_remove(struct dr_tier_place *p, const char *const *na
     return DR_OK;
 }
 
+enum dr_code dr_tier_place_trim(struct dr_tier_place *p, const char *name, struct dr_err *err)
+{
+    return p->s3 == nullptr ? DR_OK : dr_s3_remove_older(p->s3, name, err);
+}
+
 struct visitor {
     dr_tier_visit visit;
     void *arg;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The files of a tier, in a folder or a bucket. A file appears whole or not at all, and is never
- * changed. Names are relative to the place. Calls block. Threads may share a place, but not an
- * upload. */
+ * changed in place. Names are relative to the place. Calls block. Threads may share a place, but
+ * not an upload. */
 #pragma once
 
 #include "base/err.h"
@@ -25,6 +25,9 @@ DR_MUST enum dr_code dr_tier_place_read(struct dr_tier_place *p, const char *nam
 /* Removes files for good, with their older versions or unfinished copies. Missing ones are fine. */
 DR_MUST enum dr_code dr_tier_place_remove(struct dr_tier_place *p, const char *const *names,
                                           size_t count, struct dr_err *err);
+/* Removes the older versions of a file that was written anew. */
+DR_MUST enum dr_code dr_tier_place_trim(struct dr_tier_place *p, const char *name,
+                                        struct dr_err *err);
 /* Visits the files below `folder` that readers see: those whose names begin with neither a dot nor
  * an underscore. */
 typedef enum dr_code (*dr_tier_visit)(void *arg, const char *name, uint64_t bytes,

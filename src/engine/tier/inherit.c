@@ -183,16 +183,15 @@ enum dr_code tier_plan_check_age(struct planner *g, const char *folder, const js
     }
     if (!is_root) { /* the purge of another parent may need them */
         dr_warn(g->plan->warnings, DR_WARN_READ_AS,
-                "the rows of %s stay in the cold tier for %s, as its earlier ones do", folder,
+                "the rows of %s stay in the cold tier as long as its earlier ones (%s)", folder,
                 recorded);
         return DR_OK;
     }
-    return dr_fail(
-        err, DR_REFUSED,
-        "the cold tier keeps the rows of %s for %s, and a job cannot shorten that to %s. "
-        "Leave out ‹tier_keep›, choose another place, or shorten it for all rows with "
-        "drover tier --table %s --keep %s",
-        folder, recorded, keep, folder, keep);
+    return dr_fail(err, DR_REFUSED,
+                   "a job cannot shorten the age of %s in the cold tier from %s to %s. "
+                   "Leave out ‹tier_keep›, choose another place, or shorten it for all rows with "
+                   "drover tier --table %s --keep %s",
+                   folder, recorded, keep, folder, keep);
 }
 
 /* ---- saving ---- */

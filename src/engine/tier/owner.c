@@ -13,6 +13,7 @@
 #include "base/json_build.h"
 #include "base/words.h"
 #include "engine/archive_registry/registry.h"
+#include "engine/queue/generation.h"
 #include "engine/tier/tier_private.h"
 
 constexpr size_t DOCUMENT_BYTES_MAX = 256 * 1024 * 1024;
@@ -61,7 +62,8 @@ static enum dr_code save(struct dr_tier_place *place, const char *name, const js
     }
     DR_TRY(dr_tier_upload_create(place, name, &upload, err));
     DR_TRY(dr_tier_upload_write(upload, text, strlen(text), err));
-    return dr_tier_upload_finish(upload, err);
+    DR_TRY(dr_tier_upload_finish(upload, err));
+    return dr_tier_place_trim(place, name, err);
 }
 
 /* ---- the owner ---- */
@@ -71,9 +73,13 @@ enum dr_code tier_check_owner(struct dr_queue *q, struct dr_tier_place *place, b
 {
     DR_AUTO(json) json_t *owner = nullptr;
     DR_TRY(load(place, owner_name, &owner, err));
-    *is_claimed_out = owner != nullptr;
-    if (owner == nullptr ||
-        (q != nullptr && dr_json_has_text(owner, "installation", dr_queue_installation(q)))) {
+    const char *installation = dr_json_get_string(owner, "installation");
+    bool is_own = owner == nullptr;
+    DR_TRY(is_own || q == nullptr ? DR_OK
+                                  : dr_queue_is_own_installation(q, installation, &is_own, err));
+    /* A shared state claims anew what a folder has brought to it. */
+    *is_claimed_out = q != nullptr && strcmp(installation, dr_queue_installation(q)) == 0;
+    if (is_own) {
         return DR_OK;
     }
     return dr_fail(err, DR_REFUSED,
@@ -225,7 +231,10 @@ static enum dr_code inherit_records(struct tier_work *w, const struct adoption *
     DR_AUTO(free) char *own_state = name_state(w->queue);
     DR_TRY(load(w->io.place, inherited_name, out, err));
     DR_TRY(load(w->io.place, owner_name, &owner, err));
-    if (dr_json_has_text(owner, "installation", dr_queue_installation(w->queue))) {
+    bool is_own = false;
+    DR_TRY(dr_queue_is_own_installation(w->queue, dr_json_get_string(owner, "installation"),
+                                        &is_own, err));
+    if (is_own) {
         return DR_OK;
     }
     const char *state = dr_json_get_text(owner, "state");

@@ -8,7 +8,7 @@ import shutil
 
 from harness import DONE, NOT_FOUND, UNHEALTHY
 from sim_application import LATE_LINKS
-from sim_undo import is_back, with_mention
+from sim_undo import is_back, is_back_with_mask, with_mention
 
 ERASURE_DAYS_MAX = 31
 INTERRUPTED = {"owner_missing", "stuck_operations", "dead_workers"}
@@ -95,7 +95,7 @@ class Reports:
         if not operation.is_exact or operation.is_disturbed:
             return
         back = sum(is_back(change, with_mention(self.model, change.before, self.model.rows.get(change.key)))
-                   for change in changes)
+                   or is_back_with_mask(self.model, operation, change) for change in changes)
         is_simple = len({change.key for change in operation.certain_changes()}) == len(operation.certain_changes())
         if is_simple and items["undone"] > back:
             self.fail(("status", operation.number), 5, "rows are counted as put back and are not", f"{back}: {items}")

@@ -64,8 +64,8 @@ class Undo:
                 outcome.allowed.append(with_values(earlier, old_values(first)))
             outcome.allowed.append(earlier)
             outcome.undone.append((change, earlier))
-        if not row and key[0] == MASKED_TABLE and key in self.model.perhaps_erased(self.source):
-            masked = changes[-1].before | MASK  # as a final erasure leaves it in the archive of a cold tier
+        masked = not row and masked_form(self.model, self.source, changes[-1])
+        if masked:
             outcome.allowed.append(masked)
             outcome.undone.append((changes[-1], masked))
             outcome.is_certain = False
@@ -184,6 +184,17 @@ def with_mention(model, archived, row):
     erased = [subject.truly() for erasure in model.erasures_in_force() for subject in erasure.subjects]
     is_kept_out = person not in model.rows or any(subject.owns(person, model.rows[person]) for subject in erased)
     return row | {column: mentioned} if is_kept_out else row
+
+
+def masked_form(model, source, change):
+    """The row as a final erasure may have left it in the archive of a cold tier, if it is one that the maps keep."""
+    is_masked = change.key[0] == MASKED_TABLE and change.key in model.perhaps_erased(source)
+    return change.before | MASK if is_masked else None
+
+
+def is_back_with_mask(model, source, change):
+    masked, row = masked_form(model, source, change), model.rows.get(change.key)
+    return bool(masked and row) and Undo.fits(masked, row)
 
 
 def is_back(change, row):

@@ -33,7 +33,8 @@ import sim_steps  # noqa: E402
 from fake_clock import Clock  # noqa: E402
 from harness import BUILD, IS_LONG, Failed, case, must, run_cases, run_command, same  # noqa: E402
 from sim_game import Game, draw, shrink  # noqa: E402
-from sim_jobs import EDIT_COMMENTS, ERASURES, FAMILY_PURGES, FILES, HOLDS, MASKS, PURGES, Purge, Selection  # noqa: E402
+from sim_jobs import (EDIT_COMMENTS, ERASURES, FAMILY_PURGES, FILES, HOLDS, MASKS, PURGES, Erasure,  # noqa: E402
+                      Purge, Selection)
 from sim_known_faults import KNOWN_FAULTS  # noqa: E402
 from sim_places import open_places, with_shared_state  # noqa: E402
 from sql_site import Site  # noqa: E402
@@ -224,7 +225,8 @@ def the_tier_follows_undos_and_erasures(site):
     killed, resume = run(sim_steps.purge, "tier.written@1=kill", job=PURGES[1]), run(sim_steps.resume, back=0)
     erase, restore = run(sim_steps.erase, job=ERASURES[0]), run(sim_steps.restore_a_row, which=0, row=0)
     finalize, expire = run(sim_steps.finalize, "tier.committed@1=kill", which=0), (sim_steps.expire, {"which": 0})
-    erase_bob, rename = run(sim_steps.erase, job=ERASURES[2]), (sim_steps.erase_after_a_rename, {"job": ERASURES[0]})
+    erase_bob = run(sim_steps.erase, job=Erasure(2, has_id=True))
+    rename = sim_steps.erase_after_a_rename, {"job": ERASURES[0]}
     killed_restore, stop = run(sim_steps.restore_a_row, "restore.after@1=kill", which=0, row=0), (sim_steps.stop, {})
     for moves, shape in (([family, restore, killed, resume], "rows come back from the tier"),
                          ([purge, killed_restore, stop], "rows come back from the tier"),

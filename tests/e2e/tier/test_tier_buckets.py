@@ -70,7 +70,8 @@ def rows_go_to_the_bucket_and_come_back(site):
     lake.purge("events", "id <= 20")
     lake.purge("events", "id <= 70")
     lake.check_events(50)
-    assert [key.split("/")[1:3] for key in lake.keys()] == [["events", f"month=2020-0{n}"] for n in (1, 2, 3)]
+    assert [key.split("/")[1:3] for key in lake.keys()] == [["_drover", "owner.json"], ["_drover", "record.json"],
+                                                            *(["events", f"month=2020-0{n}"] for n in (1, 2, 3))]
     lake.run("restore", "2", "--key", "25", "--key", "65", "--yes")
     lake.check_events(52)
     lake.run("rollback", "1", "--yes")
@@ -159,7 +160,7 @@ def a_file_of_several_parts_is_written_and_copied(site):
 
 def the_record_moves_to_shared_state(site):
     lake = BucketLake(site)
-    lake.purge("events", "id <= 20")
+    lake.purge("events", "id <= 20", "--tier-keep", "50y")
     with contextlib.closing(open_site("postgres", os.path.dirname(site.folder))) as state:
         shared = ("--state", state.url, "--archive", f"s3://lake/archives-{lake.prefix}", "--key-file", "none")
         lake.run("state", "migrate", *shared, "--yes")

@@ -348,7 +348,7 @@ def dropped_partitions_go_to_their_tables_folder(site):
 
     lake.purge("events", "created < '2020-03-10'", "--drop-partitions", batch=20)
     assert len(site.rows(*partitions)) == 2
-    assert [path.name for path in lake.folder.iterdir()] == ["events"]
+    assert sorted(path.name for path in lake.folder.iterdir()) == ["_drover", "events"]
     lake.check("events", "id, created, word", twin)
     same(ids_by_period(lake, "events"),
          {"2020-01": [*range(1, 32)], "2020-02": [*range(32, 61)], "2020-03": [*range(61, 70)]})
