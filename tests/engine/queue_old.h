@@ -42,6 +42,7 @@ static DR_UNUSED void downgrade_to_12(struct rig *r)
         raw_exec(
             r, "ALTER TABLE {schema}.operations ADD COLUMN is_uid_used INTEGER NOT NULL DEFAULT 1;"
                "ALTER TABLE {schema}.operations DROP COLUMN has_literals CASCADE;"
+               "ALTER TABLE {schema}.operations DROP COLUMN scrubbed_for CASCADE;"
                "UPDATE shared_state SET schema_version=12");
     }
     dr_queue_close(r->q);
@@ -58,6 +59,7 @@ static DR_UNUSED void downgrade_to_12(struct rig *r)
     raw_exec(r, "ALTER TABLE operations ADD COLUMN is_uid_used INTEGER NOT NULL DEFAULT 1;"
                 "DROP INDEX operations_with_literals;"
                 "ALTER TABLE operations DROP COLUMN has_literals;"
+                "ALTER TABLE operations DROP COLUMN scrubbed_for;"
                 "PRAGMA user_version=12");
 }
 

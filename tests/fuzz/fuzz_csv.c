@@ -39,8 +39,9 @@ static bool check_keys(const struct fuzz_input *in, const char *text, enum dr_di
                        uint32_t key_count)
 {
     struct dr_sql_column columns[] = {
-        {"id", "bigint", DR_LOGICAL_INTEGER, .base_type = "bigint", .cast_type = "bigint"},
-        {"name", "text", DR_LOGICAL_TEXT, .base_type = "text", .cast_type = "text"}};
+        {"id", "bigint", .logical = DR_LOGICAL_INTEGER, .base_type = "bigint",
+         .cast_type = "bigint"},
+        {"name", "text", .logical = DR_LOGICAL_TEXT, .base_type = "text", .cast_type = "text"}};
     const struct dr_sql_table table = {.dialect = dialect,
                                        .name = "t",
                                        .column_count = 2,

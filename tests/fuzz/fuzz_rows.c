@@ -13,7 +13,7 @@ constexpr int VALUES_MAX = 16;
 static struct dr_archive_item make_item(const char *line, struct dr_arena *a)
 {
     struct dr_archive_item item = {line, line, (uint32_t)strlen(line), (uint32_t)strlen(line),
-                                   0,    0};
+                                   .is_erased = false};
     struct dr_value value[VALUES_MAX];
     struct dr_str bytes = {};
     json_t *json = json_loads(line, 0, nullptr);

@@ -51,7 +51,8 @@ FUZZ_HARNESS(sql_create, 1500)
 {
     const enum dr_logical_type logical =
         (enum dr_logical_type)(fuzz_hash(in) % (DR_LOGICAL_UUID + 1));
-    struct dr_sql_column columns[] = {{"a", in->text, logical, .charset = in->text}, {.name = "b"}};
+    struct dr_sql_column columns[] = {{"a", in->text, .logical = logical, .charset = in->text},
+                                      {.name = "b"}};
     const struct dr_sql_shape shape = {.column_count = 2, .column = columns};
     bool is_kept = false;
     for (size_t i = 0; i < ENGINES * ENGINES; i++) {

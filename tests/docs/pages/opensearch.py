@@ -3,7 +3,7 @@
 import time
 
 import servers
-from harness import same
+from harness import UNHEALTHY, same
 
 OLD_MS, NEW_MS = 1_500_000_000_000, int(time.time()) * 1000
 FIELDS = {"tenant": {"type": "integer"}, "email": {"type": "keyword"}, "@timestamp": {"type": "date"}}
@@ -33,7 +33,7 @@ def documents(host, index):
 def erase_ann(host, text):
     same(documents(host, "users"), USERS)
     host.write("map.yaml", text)
-    host.run("drover subject erase --map map.yaml email=ann@example.com --yes")
+    host.run("drover subject erase --map map.yaml email=ann@example.com --yes", UNHEALTHY)  # it has no review
     same(set(documents(host, "users")), {"bob", "eve"})
 
 

@@ -6,7 +6,7 @@ import re
 import sys
 
 import paths  # noqa: F401
-from harness import same
+from harness import UNHEALTHY, same
 from newcomer_site import PURGE, case, here_and_at_a_daemon, run_registered
 
 # wording: these words are what the suite looks for. An operation's stored name may begin with its kind.
@@ -74,7 +74,7 @@ def an_erasure_is_plain(s):
         "places: {events: {store: app, find: {note: note}}}\n")
     s.sql("CREATE INDEX events_note ON events (note)")
     must_be_plain(s, "subject find --map map.yaml 'note=note 7'")
-    s.run("subject erase --map map.yaml 'note=note 7' --yes")
+    s.run("subject erase --map map.yaml 'note=note 7' --yes", code=UNHEALTHY)  # the map has no review
     must_be_plain(s, "status 1")
 
 

@@ -106,6 +106,7 @@ def kinds_that_change_rows(s):
     in_main = ("--url", "sqlite:app.db", "--database", "main", "--yes")
     s.follow_printed_lines("purge", "purge", *in_main, "--collection", "events", "--filter", '{"id": {"lt": 30}}')
     s.follow_printed_lines("tenant.drop", "tenant", "drop", *in_main, "--table", "events")
+    s.there("subject", "review", "--map", s.write_map())
     s.follow_printed_lines("subject.erase", "subject", "erase", "--map", s.write_map(), "email=3@example.com", "--yes")
     s.there(*PURGE, "id < 30")
     s.follow_printed_lines("archive.restore", "restore", "last", "id=7", "--yes", can_undo=False)
@@ -239,7 +240,7 @@ def advice_about_an_erasure_keeps_its_map(s):
     same(suggested(plan, "subject review"), suggested(said, "subject review"))
     assert the_map in s.paste(plan, "subject review", code=None)
     s.there("legal-hold", "release", "case", "--note", "settled", "--yes")
-    s.paste(s.there("report", 1), "subject replay --finish 1")
+    s.paste(s.there("report", 1), "subject replay --finish 1", code=UNHEALTHY)  # its saved map has no review
     assert "3@example.com" not in str(s.read())
 
 

@@ -165,6 +165,7 @@ links: {'sqlite:app.db': [{owner: tags.event}]}
 places:
   events: {store: 'sqlite:app.db', find: {id: id}}
 """)
+    s.run("subject review --map map.yaml")
     s.answer("y", "subject erase --map map.yaml id=1", code=REFUSED)
     for typed in "yes", "1 person":
         said = s.answer(typed, "subject erase --map map.yaml id=1")

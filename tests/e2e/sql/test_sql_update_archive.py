@@ -14,8 +14,8 @@ import sys
 from unittest import mock
 
 import paths  # noqa: F401
-from harness import (ALL, BLOCKED, DROVER, INPUT, KILLED, REFUSED, STORE, Skipped, ask, case, run_cases,
-                     run_drover, same, serving, start_over, wait_for)
+from harness import (ALL, BLOCKED, DONE, DROVER, INPUT, KILLED, NOT_FOUND, REFUSED, STORE, Skipped, ask, case,
+                     run_cases, run_drover, same, serving, start_over, wait_for)
 from s3_client import s3_server, why_no_bucket
 from secrecy import MARK, Vault, lose
 from sql_site import Site, open_site
@@ -230,9 +230,9 @@ def erased_people_are_hidden_and_stay_away(site):
         if not options:
             site.drover("subject", "finalize", len(PERSONAL) + 1, "--yes")
         for words in ("archive", "show", 4), ("archive", "find", "--table", "letters"), ("restore", 4, "--dry-run"):
-            shown = re.findall(r"\b(ann|bob)\b", output(site, *words, "--key", "é1", "--key", "é2"))
-            same(shown, ["bob"], words)
-        site.drover("restore", 4, "id=é1", "--yes")
+            shown = output(site, *words, "--key", "é1", code=(DONE, NOT_FOUND)) + output(site, *words, "--key", "é2")
+            same(re.findall(r"\b(ann|bob)\b", shown), ["bob"], words)
+        site.drover("restore", 4, "id=é1", "--yes", code=(DONE, NOT_FOUND))  # a rewritten archive lacks the key
         site.drover("restore", 3, "--into", "copied", "--yes")
         same(site.rows("copied", columns="secret"), ["bob", "cy"])
         for operation, table in enumerate(PERSONAL, 1):
