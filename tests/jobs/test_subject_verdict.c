@@ -42,6 +42,7 @@ static void the_result_names_what_was_left_on_purpose(void **state)
         bool is_verified;
         const char *start;
     } rows[] = {
+        /* wording: the certificate's result is what is tested */
         {{.items = 3}, true, "Verified. A second search"},
         {{.items = 0}, true, "Verified. Two searches found nothing"},
         {{.held = 1}, true, "Verified, except for items under a legal hold"},

@@ -11,6 +11,7 @@
 #include "engine/privacy/subject/review.h"
 #include "engine/queue/documents.h"
 #include "jobs/subject_erase/kind_private.h"
+#include "jobs/subject_erase/walk/archives.h"
 
 json_t *subject_finish_job(const json_t *job)
 {

@@ -9,6 +9,7 @@
 #include "engine/queue/queue.h"
 #include "jobs/subject_erase/convert/convert.h"
 #include "jobs/subject_erase/kind_private.h"
+#include "jobs/subject_erase/walk/archives.h"
 #include "jobs/subject_erase/walk/contradictions.h"
 
 constexpr int TELLING_DIGITS_MIN = 6;

@@ -10,6 +10,7 @@
 #include "engine/privacy/erasure/recall.h"
 #include "engine/queue/erasures.h"
 #include "jobs/subject_erase/kind_private.h"
+#include "jobs/subject_erase/walk/archives.h"
 #include "sql/table/outline.h"
 #include "sql/table/rowid.h"
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "jobs/subject_erase/kind_private.h"
+#include "jobs/subject_erase/walk/archives.h"
 
 /* The earlier erasures of one person. */
 struct history {

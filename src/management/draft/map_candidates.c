@@ -165,8 +165,11 @@ static enum fit fit_to_people(const struct drafter *d, const json_t *table, cons
     if (dr_guess_is_loose_role(&d->index, table, column) || dr_guess_is_agent(name)) {
         return FITS_ROLE;
     }
-    const bool is_id = dr_guess_has_class(column, "id") ||
-                       (dr_guess_has_class(column, "text") && dr_outline_has_word(name, "id"));
+    /* Where people are known by a name, "sender" may hold it. */
+    const bool may_name = dr_outline_has_word(name, "id") ||
+                          dr_guess_is_owner(name, name_of(people)) || dr_guess_is_mention(name);
+    const bool is_id =
+        dr_guess_has_class(column, "id") || (dr_guess_has_class(column, "text") && may_name);
     return is_id ? FITS_TYPE : NO_FIT;
 }
 
@@ -191,8 +194,8 @@ static enum fit fit_of(const struct drafter *d, const json_t *table, const json_
     if (!dr_guess_refers_to(column, name_of(parent))) {
         return abbreviates(name, parent) ? FITS_WORD : NO_FIT;
     }
-    if (!is_near(table, name, parent)) {
-        return FITS_ROLE;
+    if (!is_near(table, name, parent)) { /* if the key is no id either, only values can tell */
+        return strcasestr(draft_key_of(parent), "id") != nullptr ? FITS_ROLE : FITS_TYPE;
     }
     return dr_guess_is_plain_reference(table, column, name_of(parent)) ? FITS_NAME : FITS_WORD;
 }

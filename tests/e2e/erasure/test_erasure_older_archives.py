@@ -41,7 +41,7 @@ def the_person_leaves_and_the_others_come_back(site):
                            "what = 'new'", "--allow-all", "--yes")["id"]]
         posts = shop.purge("posts", "id = 1")
         erasure = shop.erase()
-        same(has_ann(shop, *older), [True] * 4, "until it is final")
+        same(has_ann(shop, *older), [True] * 4, "before the erasure is final")
         for point in "archive.rewrite.begun", "archive.rewrite.written@2", "erasure.scrubbed":
             shop.json("subject", "finalize", erasure, "--yes", fault=f"{point}=kill", code=KILLED)
         shop.json("subject", "finalize", erasure, "--yes")
@@ -124,7 +124,8 @@ def an_archive_in_a_bucket_is_rewritten(site):
     the_map = site.folder / "map.json"
     links = {"shop": [{"owner": ["orders.user_id", "items.order_id"]}]}
     the_map.write_text(json.dumps({"version": 3, "identities": ["email"], "links": links, "places": places("shop")}))
-    older = machine.drover("sql", "purge", "--url", "shop", "--table", "items", "--where", "id IN (1, 4)", "--yes")["id"]
+    purge = "sql", "purge", "--url", "shop", "--table", "items", "--where", "id IN (1, 4)", "--yes"
+    older = machine.drover(*purge)["id"]
     machine.drover("subject", "review", "--map", the_map)
     erasure = machine.drover("subject", "erase", "--map", the_map, f"email={ANN}", "--yes")["id"]
     path = machine.drover("archive", "verify", older)["path"]

@@ -418,6 +418,18 @@ def a_child_with_a_review_keeps_its_parent_and_secrets_are_not_exported(site):
 
 
 @case("sqlite")
+def a_text_that_names_people_is_a_link_if_its_values_are_theirs(site):
+    _, values = draft_of(site, "chat", """CREATE TABLE users (name text PRIMARY KEY, email text);
+        CREATE TABLE events (id int PRIMARY KEY, sender text, user_agent text, approved_by text);
+        CREATE TABLE late_stream (position int PRIMARY KEY, event_id int NOT NULL REFERENCES events);
+        CREATE TABLE marks (stream_id int);
+        INSERT INTO users VALUES ('@ann:x', 'ann@home'), ('@bob:x', 'bob@home');
+        INSERT INTO events VALUES (1, '@ann:x', 'curl', '@bob:x'), (2, '@bob:x', 'curl', NULL);""")
+    same(proposals(values), {"events.sender": "owner?", "events.approved_by": "mention?",
+                             "late_stream.event_id": "owner"})
+
+
+@case("sqlite")
 def a_column_with_the_name_of_the_key_refers_to_the_people(site):
     for key, column in ("id", "id_customer"), ("custno", "custno"):
         _, values = draft_of(site, column, f"""CREATE TABLE ps_customer ({key} int PRIMARY KEY, email text);

@@ -85,7 +85,7 @@ def the_map_decides_in_the_tier_as_in_the_table(site):
     site.move("follows", "follower > 0")
     assert "invoices: 0 to delete, 2 to mask and 0 to keep" in site.erase("--dry-run").stdout
     site.erase()
-    same(site.lake.rows("visits", "id"), ["1", "2"], "until it is final")
+    same(site.lake.rows("visits", "id"), ["1", "2"], "before the erasure is final")
     certificate = site.finalize()
     assert certificate["verified"]
     same({row["table"]: (row["delete"], row["mask"]) for row in certificate["tier_rows"]},

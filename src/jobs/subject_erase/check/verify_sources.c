@@ -6,6 +6,7 @@
 
 #include "base/words.h"
 #include "jobs/subject_erase/check/check.h"
+#include "jobs/subject_erase/walk/archives.h"
 
 static bool takes_from(const struct subject_search *s, const struct dr_subject_place *p,
                        const struct subject_site *site)

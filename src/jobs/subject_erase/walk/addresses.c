@@ -13,6 +13,7 @@
 #include "base/unicode.h"
 #include "base/words.h"
 #include "engine/privacy/subject/guess.h"
+#include "jobs/subject_erase/walk/archives.h"
 #include "sql/table/outline.h"
 
 #define KEPT_MEMBER "\naddresses" /* of a document's row; no path begins like this */

@@ -13,6 +13,7 @@
 #include "data/warning.h"
 #include "engine/privacy/erasure/erasure.h"
 #include "engine/privacy/subject/guess.h"
+#include "jobs/subject_erase/walk/archives.h"
 #include "sql/table/outline.h"
 
 /* ---- the field of an identity that no lookup compares ---- */

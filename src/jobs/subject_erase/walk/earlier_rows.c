@@ -17,6 +17,7 @@
 #include "base/url.h"
 #include "engine/operation/stored.h"
 #include "engine/queue/children.h"
+#include "jobs/subject_erase/walk/archives.h"
 #include "jobs/subject_erase/walk/rows_private.h"
 
 /* The row's values in the table's key, as subject_join gives them. */

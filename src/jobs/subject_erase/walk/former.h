@@ -2,6 +2,7 @@
 /* The names that today's tables and columns have in older archives and cold tiers. */
 #pragma once
 
+#include "jobs/subject_erase/walk/archives.h"
 #include "jobs/subject_erase/walk/search.h"
 
 /* Fills a->former and a->unclear. Needs the connections, and s->recorded with `record`. */

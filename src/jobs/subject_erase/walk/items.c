@@ -8,6 +8,7 @@
 #include "data/warning.h"
 #include "engine/plan/warnings.h"
 #include "jobs/subject_erase/walk/addresses.h"
+#include "jobs/subject_erase/walk/archives.h"
 #include "jobs/subject_erase/walk/search.h"
 #include "store/description.h"
 

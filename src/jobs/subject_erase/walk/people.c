@@ -9,6 +9,7 @@
 #include "data/decision.h"
 #include "data/warning.h"
 #include "engine/privacy/subject/guess.h"
+#include "jobs/subject_erase/walk/archives.h"
 #include "jobs/subject_erase/walk/contradictions.h"
 #include "jobs/subject_erase/walk/search.h"
 

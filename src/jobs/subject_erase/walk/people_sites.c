@@ -5,6 +5,7 @@
 
 #include "base/words.h"
 #include "engine/privacy/subject/guess.h"
+#include "jobs/subject_erase/walk/archives.h"
 #include "jobs/subject_erase/walk/search.h"
 
 const struct dr_subject_term *subject_identity_term(const struct dr_subject_lookup *l)

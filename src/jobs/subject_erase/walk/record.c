@@ -8,6 +8,7 @@
 
 #include "base/words.h"
 #include "engine/privacy/erasure/erasure.h"
+#include "jobs/subject_erase/walk/archives.h"
 #include "jobs/subject_erase/walk/record_private.h"
 
 const char *subject_record_name(struct subject_search *s, const struct subject_site *site)

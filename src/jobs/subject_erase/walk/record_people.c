@@ -8,6 +8,7 @@
 
 #include "base/words.h"
 #include "engine/privacy/erasure/erasure.h"
+#include "jobs/subject_erase/walk/archives.h"
 #include "jobs/subject_erase/walk/record_private.h"
 
 /* ---- identities ---- */

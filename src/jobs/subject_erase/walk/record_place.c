@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/words.h"
+#include "jobs/subject_erase/walk/archives.h"
 #include "jobs/subject_erase/walk/record_private.h"
 
 /* ---- identifiers ---- */

@@ -14,6 +14,7 @@
 #include "base/redact.h"
 #include "base/url.h"
 #include "base/words.h"
+#include "jobs/subject_erase/walk/archives.h"
 #include "jobs/subject_erase/walk/rows_private.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/select/select.h"

@@ -8,6 +8,7 @@
 #include "base/array.h"
 #include "base/url.h"
 #include "data/warning.h"
+#include "jobs/subject_erase/walk/archives.h"
 #include "jobs/subject_erase/walk/search.h"
 #include "sql/db/sqldb_catalog.h"
 #include "store/description.h"

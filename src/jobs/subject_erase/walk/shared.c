@@ -6,6 +6,7 @@
 
 #include "base/words.h"
 #include "engine/privacy/subject/guess.h"
+#include "jobs/subject_erase/walk/archives.h"
 #include "jobs/subject_erase/walk/search.h"
 
 constexpr int THIRD_PARTIES_MAX = 10000;

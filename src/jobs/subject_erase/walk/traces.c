@@ -9,6 +9,7 @@
 #include "data/warning.h"
 #include "engine/privacy/subject/guess.h"
 #include "jobs/subject_erase/walk/addresses.h"
+#include "jobs/subject_erase/walk/archives.h"
 #include "jobs/subject_erase/walk/search.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/table/outline.h"

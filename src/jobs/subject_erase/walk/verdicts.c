@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/words.h"
+#include "jobs/subject_erase/walk/archives.h"
 #include "jobs/subject_erase/walk/owners_private.h"
 
 /* ---- the values of an edge ---- */
