@@ -7,7 +7,7 @@
 #include "engine/privacy/erasure/erasure.h"
 
 /* Calls `visit` with the position of each of `people`, [{IDENTITY: VALUE}], and each erasure of
- * that person, newest first. It may visit a pair twice. */
+ * that person, newest first. A pair is visited once for each identifier on record. */
 typedef enum dr_code (*dr_erasure_person_visit)(void *arg, size_t person,
                                                 const struct dr_erasure *e, struct dr_err *err);
 DR_MUST enum dr_code dr_erasure_each_of_people(struct dr_queue *q, const json_t *people,

@@ -6,7 +6,8 @@
  * an earlier certificate leaves that open, the site counts as partly searched.
  *
  * A repeated request that changes nothing must not stand in the way of the first one's rollback. So
- * its people are not recorded again, unless older archives need the further places of its map. */
+ * its people are not recorded again, unless older archives need its further places or identifiers.
+ */
 #include <inttypes.h>
 #include <string.h>
 
@@ -57,7 +58,9 @@ static enum dr_code note_earlier(void *arg, size_t person, const struct dr_erasu
     if (!p->is_on_record[person]) {
         h->last_op = e->op_id;
         h->last_id = e->id;
+        h->known = 0;
     }
+    h->known += e->id == h->last_id;
     const bool was_final_at_once = e->done_at != 0 && e->final_at == e->done_at;
     h->is_undoable |= e->state == DR_ERASURE_DONE;
     h->is_final |= e->state == DR_ERASURE_FINAL || was_final_at_once;
@@ -300,7 +303,7 @@ void subject_earlier_compare_places(struct preparer *p)
                 has_all = false;
             }
         }
-        h->is_narrower = !has_all;
+        h->is_narrower = !has_all || h->known < json_object_size(json_array_get(s->people, i));
     }
 }
 

@@ -8,8 +8,9 @@
 /* The earlier erasures of one person. */
 struct history {
     bool is_undoable, is_final; /* any of them */
-    /* The last one lacks a place of this map, or an archive of its blocked rows. */
+    /* The last one lacks an identifier, a place of this map, or an archive of its blocked rows. */
     bool is_narrower;
+    size_t known; /* how many of the request's identifiers it has */
     int64_t last_id;
     int64_t last_op; /* 0 if it was imported */
 };

@@ -28,6 +28,8 @@ def with_a_tier(moves, dice):
         moves = list(moves)
         erased_at, final_at = sorted(dice.sample(range(len(moves) // 2, len(moves)), 2))
         moves[erased_at] = sim_steps.erase, {"job": dice.choice(ERASURES), "way": None}
+        if erased_at % 2:
+            moves[erased_at] = sim_steps.erase_after_a_rename, {"job": moves[erased_at][1]["job"]}
         moves[final_at] = sim_steps.finalize, {"which": 0}
     settings = {"archive_days": dice.choice([None, None, 30]), "has_small_rounds": dice.choice([False, True])}
     return [(sim_steps.begin_with_a_tier, settings), *(perhaps_killed(*move) for move in moves)]

@@ -44,6 +44,13 @@ class Model:
         is_due = erasure.is_expired or erasure.was_told_to_expire or self.is_past_its_date(erasure)
         return is_due and erasure.last_status == "done"
 
+    def final_erasures(self):
+        """A repeat does not learn what an earlier erasure hides in the archives, so it counts only with that one."""
+        final = [each for each in self.erasures() if each.is_expired and each.last_status == "done"]
+        others = [each for each in self.erasures() if each not in final]
+        return [erasure for erasure in final
+                if not any(each.order < erasure.order and each.people() & erasure.people() for each in others)]
+
     def perhaps_erased(self, source):
         """The keys in the archive of `source` that a final erasure may claim, with what hangs below a person's row."""
         subjects = [subject.truly() for erasure in self.erasures() if self.may_be_final(erasure)

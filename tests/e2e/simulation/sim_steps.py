@@ -415,7 +415,7 @@ def finalize(history, which, way=None):
 def check_no_file_has(history, erasure):
     """A verified person is in no file. An archive that a hold keeps, or that is in use, gets its turn later."""
     model = history.model
-    if not erasure.is_verified or erasure.last_status != "done" or model.holds or model.unfinished():
+    if not erasure.is_verified or erasure not in model.final_erasures() or model.holds or model.unfinished():
         return
     addresses = {address.encode() for subject in erasure.subjects for address in subject.emails}
     for operation in known(history):
@@ -513,7 +513,7 @@ def replay(history, job, way):
     operation.begin(model.rows, model.spared())
     answer = history.terminal.run(*job.words(), fault=fault_of(history, way))
     history.conclude(answer, [], operation)
-    expect(history, answer, [DONE, KILLED, REFUSED], "drover subject replay")
+    expect(history, answer, [code_when_done(operation), KILLED, REFUSED], "drover subject replay")
     if answer.code == DONE and operation.number is None:
         history.reports.check_done(operation)
 
@@ -612,8 +612,11 @@ def begin_with_a_tier(history, archive_days=None, has_small_rounds=False):
 
 
 def erase_after_a_rename(history, job):
-    """The model knows one name for each column, so the old one comes back as soon as drover has answered."""
-    database, terminal, give = history.database, history.terminal, history.terminal.run
+    """The model knows one name for each column, so the old one comes back as soon as drover has answered. Nothing
+    else may use the column in between, and the erasure must become final, because its archive has the new name."""
+    model, database, terminal, give = history.model, history.database, history.terminal, history.terminal.run
+    if model.holds or model.erasures() or model.unfinished() or terminal.daemon or "reviews" in database.columns:
+        return run_job(history, job, None)
     the_map = terminal.read(MAP_FILE)
 
     def rename(old, new):

@@ -48,7 +48,7 @@ class Entry:
         elif column and ("people", expected[column]) in self.erased:
             expected[column] = OneOf([expected[column], None])
         if key[0] == MASKED_TABLE and key in self.erased:
-            expected |= {column: OneOf([expected[column], value]) for column, value in MASK.items()}
+            expected |= {column: OneOf([expected.get(column), value]) for column, value in MASK.items()}
         values = {column: value for column, value in row.items() if value is not None}
         return key == self.change.key and matches(expected, values)
 
@@ -100,15 +100,8 @@ class Tier:
         restores = [each for each in self.model.operations if each.source is purge]
         return purge.status not in SETTLED or any(restore.is_unfinished() for restore in restores)
 
-    def final_erasures(self):
-        """A repeat does not learn what an earlier erasure hides in the archives, so it counts only with that one."""
-        final = [each for each in self.model.erasures() if each.is_expired and each.last_status == "done"]
-        others = [each for each in self.model.erasures() if each not in final]
-        return [erasure for erasure in final
-                if not any(each.order < erasure.order and each.people() & erasure.people() for each in others)]
-
     def final_erasure_of(self, change):
-        return next((erasure for erasure in self.final_erasures() if change.order < erasure.order
+        return next((erasure for erasure in self.model.final_erasures() if change.order < erasure.order
                      and any(subject.owns(change.key, change.before) for subject in erasure.subjects)), None)
 
     def is_taken_by_another(self, purge, change):

@@ -44,16 +44,18 @@ class Shop(Site):
     def rename(self, table, column, name):
         self.sql(f"ALTER TABLE {table} RENAME COLUMN {column} TO {name};")
 
-    def erase(self, *options, bills="invoices", owner="user_id", visitor="visitor", more_masks=None, **how):
+    def erase(self, *options, bills="invoices", owner="user_id", visitor="visitor", more_masks=None,
+              who=(f"email={ANN}",), **how):
         path = pathlib.Path(f"{self.folder}-map.json")
         mask = {owner: None, "name": {"text": "erased"}, "phone": {"hash": ""}} | (more_masks or {})
         owners = [f"{bills}.{owner}", f"visits.{visitor}", "follows.follower", "follows.followed"]
         path.write_text(json.dumps({
-            "version": 3, "identities": ["email"], "stores": {"shop": self.url}, "links": {"shop": [{"owner": owners}]},
-            "places": {"users": {"store": "shop", "people": True, "find": {"email": "email"}},
+            "version": 3, "identities": ["email", "user_id"], "stores": {"shop": self.url},
+            "links": {"shop": [{"owner": owners}]},
+            "places": {"users": {"store": "shop", "people": True, "find": [{"email": "email"}, {"id": "user_id"}]},
                        bills: {"store": "shop", "mask": mask, "reason": "tax law"}}}))
         review(self.data, path)
-        return run_drover(self.data, "subject", "erase", "--map", path, f"email={ANN}", "--yes", *options, **how)
+        return run_drover(self.data, "subject", "erase", "--map", path, *who, "--yes", *options, **how)
 
     def finalize(self, **how):
         number = self.lake.ask("subject", "list")["erasures"][0]["operation"]
@@ -100,6 +102,22 @@ def the_map_decides_in_the_tier_as_in_the_table(site):
     site.lake.run("rollback", 1, "--yes")
     same(site.rows("invoices", "name = 'erased'", "id"), ["1", "4"])
     same(site.lake.files("invoices"), [])
+
+
+@case("sqlite", long=["postgres", "mariadb"])
+def an_id_finds_the_rows_of_an_account_that_the_application_has_deleted(site):
+    """The address leads nowhere, so the request is repeated with the id."""
+    site.move("invoices", "id <= 4")
+    site.move("visits", "id <= 3")
+    site.sql("DELETE FROM follows; DELETE FROM users WHERE id = 1;")
+    site.erase()
+    site.erase(who=(f"email={ANN}", "user_id=1"))
+    certificate = site.finalize()
+    same((certificate["verified"], certificate["people_found"]), (True, 1))
+    same(site.lake.query("SELECT id FROM visits"), [[2]])
+    same(site.lake.query("SELECT id, user_id, name FROM invoices ORDER BY id"),
+         [[1, None, "erased"], [2, 2, "Bob"], [3, None, None], [4, None, "erased"]])
+    assert b"ash" not in site.archived(1, 2).lower()
 
 
 @case("sqlite")

@@ -36,6 +36,8 @@ struct dr_recollection {
     /* Is {IDENTIFIER: {}}, and gets as keys the ids of other owners of the people's items, except
      * those whose own item is in an archive. */
     json_t *rivals;
+    /* Is {IDENTIFIER: {VALUE: false}}. A value becomes true if an archived item refers to it. */
+    json_t *sought;
     /* Gets {IDENTIFIER: {KEY: OPERATION}} of own items that were only masked, or have come back; 0
      * for the others. */
     json_t *live;

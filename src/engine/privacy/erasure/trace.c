@@ -303,18 +303,45 @@ static bool may_have_rivals(const struct tracing *t, const struct erasure_place 
            place->distance != ERASURE_NO_DISTANCE && !place->names_owner;
 }
 
+/* The member of `sets` for the identifier that is all of the field's text, or NULL. */
+static json_t *set_of_field(const json_t *sets, const struct erasure_field *f)
+{
+    return f->text[0] == '{' ? json_object_getn(sets, f->text + 1, strlen(f->text) - 2) : nullptr;
+}
+
 static void note_rivals(struct tracing *t, const struct tombstones *m, struct erasure_item *item)
 {
     DR_EACH_PLACE (way, m->nearby) {
         DR_EACH_FIELD (f, way->match) {
-            const char *text = f->text;
-            json_t *set = text[0] == '{'
-                              ? json_object_getn(t->noticed.rivals, text + 1, strlen(text) - 2)
-                              : nullptr;
+            json_t *set = set_of_field(t->noticed.rivals, f);
             if (set != nullptr && erasure_item_names_other(item, m, way)) {
                 item->has_failed |= erasure_item_values(item, f->path, take_rival, set);
             }
         }
+    }
+}
+
+static bool take_sought(void *set, const char *value, size_t bytes)
+{
+    return json_object_getn(set, value, bytes) != nullptr && take_rival(set, value, bytes);
+}
+
+static bool may_have_sought(const struct tracing *t, const struct erasure_place *place)
+{
+    DR_EACH_FIELD (f, t->pass == PASS_OWN ? place->match : nullptr) {
+        if (set_of_field(t->noticed.sought, f) != nullptr) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void note_sought(struct tracing *t, const struct erasure_place *place,
+                        struct erasure_item *item)
+{
+    DR_EACH_FIELD (f, erasure_place_has_table(place, item->row->table) ? place->match : nullptr) {
+        json_t *set = set_of_field(t->noticed.sought, f);
+        item->has_failed |= set != nullptr && erasure_item_values(item, f->path, take_sought, set);
     }
 }
 
@@ -330,6 +357,9 @@ static enum dr_code follow_row(struct tracing *t, const struct dr_op *op, struct
     DR_EACH_PLACE (place, m->nearby) {
         if (may_have_rivals(t, place) && erasure_item_fits(item, m, place)) {
             note_rivals(t, m, item);
+        }
+        if (may_have_sought(t, place)) {
+            note_sought(t, place, item);
         }
         DR_AUTO(str) struct dr_str key = {};
         if (gives_rows(t, place) && is_theirs(op, m, item, place) &&
@@ -364,7 +394,8 @@ static bool has_place(const struct tracing *t, const struct dr_archived_table *t
 
 static bool gives_identifiers(const struct tracing *t, const struct erasure_place *place)
 {
-    return has_gifts(place) || gives_rows(t, place) || may_have_rivals(t, place);
+    return has_gifts(place) || gives_rows(t, place) || may_have_rivals(t, place) ||
+           may_have_sought(t, place);
 }
 
 static bool is_dated(const struct tracing *t, const struct erasure_place *place)

@@ -53,7 +53,8 @@ static const char *doubt_of(const struct subject_findings *f)
         {f->tier_files, DR_TIER_DOUBT},
         {f->stray_columns,
          "NOT VERIFIED. A search afterwards still found the person's values. Unless those items "
-         "are somebody else's, add their columns to the map, give the person's earlier addresses "
+         "are somebody else's, add their columns to the map, give the person's id and earlier "
+         "addresses "
          "too, or refresh their materialized view, and erase again."},
         {f->unsearched,
          "NOT VERIFIED EVERYWHERE. Some tables could not be searched afterwards, or wait for a "

@@ -341,21 +341,27 @@ static void ask_archives(struct subject_search *s, struct dr_queue *q, struct su
     }
 }
 
+static const char *name_key(struct subject_search *s, const struct subject_site *site)
+{
+    return dr_arena_printf(s->arena, "%s.%s", site->name, subject_key_lookup(site)->term[0].field);
+}
+
 /* Removes the keys that an archived item has, since that item says whose the key was. Removes all
- * if an archive cannot be read. Sets s->recorded. */
+ * if an archive cannot be read. Sets s->recorded, and adds to the archives' `referred`. */
 static void drop_archived(struct subject_search *s, struct dr_queue *q,
                           const struct subject_site *site, struct dr_set *keys)
 {
-    const char *name =
-        dr_arena_printf(s->arena, "%s.%s", site->name, subject_key_lookup(site)->term[0].field);
+    const char *name = name_key(s, site);
     DR_AUTO(erasure_record)
     struct dr_erasure_record record = subject_archives_record(s, s->archives);
     DR_AUTO(json) json_t *rivals = json_pack("{s:{}}", name), *recalled = nullptr;
     DR_AUTO(set) struct dr_set all = *keys;
     json_t *rest = json_object_get(rivals, name);
-    struct dr_recollection r = {.rivals = rivals};
+    json_t *sought = subject_member(s->archives->referred, name, json_object);
+    struct dr_recollection r = {.rivals = rivals, .sought = s->archives->referred};
     for (size_t i = 0; i < all.count; i++) {
         subject_put(s, rest, dr_set_key(&all, i, nullptr), json_true());
+        subject_put(s, sought, dr_set_key(&all, i, nullptr), json_false());
     }
     if (subject_have(s, rivals != nullptr)) {
         s->rc = dr_erasure_recollect(q, &record, s->recorded, &r, &recalled, &s->err);
@@ -369,6 +375,21 @@ static void drop_archived(struct subject_search *s, struct dr_queue *q,
         const char *key = dr_set_key(&all, n, &bytes);
         if (!r.has_unread && json_object_get(rest, key) != nullptr) {
             *dr_set_put(keys, key, bytes) = dr_set_get(&all, key, bytes);
+        }
+    }
+}
+
+/* Marks in s->is_found the people whose own item is gone, and to whom archived items refer. */
+static void mark_referred(struct subject_search *s)
+{
+    for (size_t i = 0; i < s->map->place_count; i++) {
+        const struct dr_set *absent = &s->site[i]->absent;
+        const json_t *referred =
+            absent->count == 0 ? nullptr
+                               : json_object_get(s->archives->referred, name_key(s, s->site[i]));
+        for (size_t n = 0, bytes = 0; n < absent->count; n++) {
+            const char *key = dr_set_key(absent, n, &bytes);
+            s->is_found[dr_set_get(absent, key, bytes)] |= dr_json_get_flag(referred, key);
         }
     }
 }
@@ -397,6 +418,7 @@ void subject_archives_search(struct subject_search *s, struct dr_queue *q,
     s->archives = a;
     a->queue = q;
     a->databases = json_object();
+    a->referred = json_object();
     s->rc = q != nullptr ? dr_recall_create_undoable(q, &a->undoable, &s->err) : DR_OK;
     s->rc =
         subject_ok(s) && q != nullptr ? dr_erasure_list_updated(q, &s->updated, &s->err) : s->rc;
@@ -405,7 +427,9 @@ void subject_archives_search(struct subject_search *s, struct dr_queue *q,
         follow_absent(s, q);
     }
     if (subject_ok(s) && q != nullptr) {
+        mark_referred(s);
         ask_archives(s, q, a);
+        mark_referred(s); /* the search may have been repeated */
     }
 }
 
@@ -418,6 +442,7 @@ void subject_archives_fini(struct subject_search *s, struct subject_archives *a)
     s->archived_shared = nullptr;
     dr_erasure_record_fini(&a->learned);
     json_decref(a->recalled);
+    json_decref(a->referred);
     json_decref(a->former);
     json_decref(a->unclear);
     dr_str_fini(&s->updated);

@@ -13,8 +13,10 @@ struct subject_archives {
     json_t *databases;                /* their ids, by URL */
     struct dr_erasure_record learned; /* only shared, reused, unowned and former */
     json_t *recalled;                 /* for subject_search.recalled */
-    json_t *former, *unclear;         /* see former.c */
-    struct dr_recall *undoable;       /* the erasures that can still be rolled back */
+    json_t
+        *referred; /* {IDENTIFIER: {KEY: whether an archived item refers to it}} of absent keys */
+    json_t *former, *unclear;   /* see former.c */
+    struct dr_recall *undoable; /* the erasures that can still be rolled back */
 };
 /* Runs a search that keeps its connections, and repeats it if archives know more. `q` may be NULL.
  * Fills `a` and s->updated, and sets s->archives, s->recalled, s->archived_shared and the sites'
