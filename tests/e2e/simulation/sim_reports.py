@@ -244,7 +244,9 @@ class Reports:
         for erasure in self.model.erasures():
             repeats = self.model.verified_repeats(erasure)
             is_in_doubt = erasure.is_verified is False and not erasure.is_settled
-            is_covered = any(must_settle(repeat, erasure) for repeat in repeats)
+            has_returned = any(each.is_rolling_back and each.people() & erasure.people()
+                               for each in self.model.erasures())
+            is_covered = not has_returned and any(must_settle(repeat, erasure) for repeat in repeats)
             if is_in_doubt and not repeats and erasure.number not in named:
                 self.fail(["health"], 6, "health is silent about an erasure that is not verified", erasure)
             if erasure.number in named and not is_in_doubt:
