@@ -21,6 +21,7 @@ from shop import Shop, email  # type: ignore[import-not-found]  # noqa: E402
 from sql_database import Database, why_missing  # type: ignore[import-not-found]  # noqa: E402
 
 EACH = 3
+NOT_VERIFIED = 13
 OBJECTS_MAX = 6000
 
 
@@ -57,7 +58,11 @@ def measure(shop: Shop, *words: object) -> tuple[float, float, int]:
 
 def one_user(drover: str, db: Database) -> None:
     def run(*words: str) -> str:
-        return subprocess.check_output([drover, "--data", f"{db.folder}-data", *words], text=True)
+        done = subprocess.run([drover, "--data", f"{db.folder}-data", *words], stdout=subprocess.PIPE, text=True,
+                              check=False)
+        if done.returncode != NOT_VERIFIED:  # the maps have no review
+            done.check_returncode()
+        return done.stdout
 
     db.sql(wide_site.script(db.dialect))
     path = pathlib.Path(f"{db.folder}-map.yaml")

@@ -22,22 +22,27 @@ constexpr int DR_TIER_OMITTED = -1;
 
 /* What an operation has archived of one table. */
 struct dr_tier_values {
-    struct parquet_extent *extent; /* for each column */
-    dr_wall_ms taken_at;           /* when the operation began */
+    const struct dr_archived_table *table;
+    enum parquet_notation *notation; /* for each column */
+    struct parquet_extent *extent;   /* the same */
+    dr_wall_ms taken_at;             /* when the operation began */
 };
+/* One empty entry for each table of `rows`, in the arena. */
+struct dr_tier_values *dr_tier_values_create(const struct dr_rows *rows, dr_wall_ms taken_at,
+                                             struct dr_arena *a);
+void dr_tier_measure_row(struct dr_tier_values *values, const struct dr_archived_row *row);
+/* Whether its values must be measured before dr_tier_layout_fit can choose the types. */
+bool dr_tier_types_need_values(const struct dr_archived_table *table);
 
 struct dr_tier_survey {
-    dr_wall_ms taken_at;
     uint64_t rows_max; /* 0: all */
     /* Called now and then. A failure ends the survey. May be NULL. */
     enum dr_code (*go_on)(void *arg, struct dr_err *err);
     void *arg;
 };
-/* Gives one entry for each table of `rows`, in the arena. It reads the rows, which blocks, and then
- * selects them all again. */
+/* Measures the rows, which blocks, and then selects them all again. */
 DR_MUST enum dr_code dr_tier_measure(struct dr_rows *rows, const struct dr_tier_survey *survey,
-                                     struct dr_arena *a, struct dr_tier_values **out,
-                                     struct dr_err *err);
+                                     struct dr_tier_values *values, struct dr_err *err);
 
 json_t *dr_tier_layout_create(const struct dr_sql_shape *shape, const struct dr_tier_settings *s);
 void dr_tier_layout_set_keep(json_t *layout, const char *keep, dr_wall_ms now);

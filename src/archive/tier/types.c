@@ -203,6 +203,19 @@ static const char *server_type(const struct tier_input *in, char buf[TIER_TYPE_B
     return "string";
 }
 
+bool dr_tier_types_need_values(const struct dr_archived_table *table)
+{
+    for (uint32_t i = 0; i < table->shape.column_count; i++) {
+        const struct tier_input in = {.engine = table->engine, .column = &table->shape.column[i]};
+        const bool may_be_nan =
+            in.column->logical == DR_LOGICAL_DECIMAL && strcmp(in.engine, "postgresql") == 0;
+        if (is_sqlite(&in) || has_open_scale(&in) || may_be_nan) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* The type that a table without files would get. */
 static const char *fresh_type(const struct tier_input *in, char buf[TIER_TYPE_BYTES])
 {

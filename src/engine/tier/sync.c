@@ -40,6 +40,8 @@ struct sync {
     struct dr_mask_keys mask_keys;
     struct dr_rows *rows;
     struct dr_rows_sieve sieve;
+    struct dr_tier_values *values; /* for each table */
+    bool is_measured;              /* beforehand; otherwise as the rows pass */
     struct dr_tier_table *table;
     uint32_t table_count;
     struct dr_tier_piles piles, packs;
@@ -188,14 +190,16 @@ static enum dr_code open_archive(struct sync *s, struct dr_err *err)
     DR_TRY(dr_queue_tier_has_returns(q, s->op.id, &s->has_returns, err));
     DR_TRY(dr_archive_view_open_whole(q, &s->op, &s->rows, err));
     dr_rows_trust_probes(s->rows);
-    const struct dr_tier_survey survey = {
-        .taken_at = s->op.started_at, .go_on = tier_go_on, .arg = s->work};
-    struct dr_tier_values *values = nullptr;
-    DR_TRY(dr_tier_measure(s->rows, &survey, s->arena, &values, err));
     const uint32_t count = dr_rows_table_count(s->rows);
+    s->values = dr_tier_values_create(s->rows, s->op.started_at, s->arena);
+    for (uint32_t i = 0; i < count; i++) {
+        s->is_measured |= dr_tier_types_need_values(s->values[i].table);
+    }
+    const struct dr_tier_survey survey = {.go_on = tier_go_on, .arg = s->work};
+    DR_TRY(s->is_measured ? dr_tier_measure(s->rows, &survey, s->values, err) : DR_OK);
     s->table = dr_arena_array(s->arena, count + 1, sizeof *s->table);
     for (uint32_t i = 0; i < count; i++) {
-        DR_TRY(add_table(s, dr_rows_table_at(s->rows, i), &values[i], err));
+        DR_TRY(add_table(s, s->values[i].table, &s->values[i], err));
     }
     s->sorter = dr_tier_sorter_create(s->table, s->table_count, &s->mask_keys, &s->piles);
     return DR_OK;
@@ -288,6 +292,22 @@ static bool must_write(const struct sync *s, const struct dr_tier_pile *pile,
                          dr_queue_now(s->work->queue));
 }
 
+/* The views must know what the files hold before those appear. No type changes here. */
+static enum dr_code save_measures(struct sync *s, struct dr_err *err)
+{
+    for (uint32_t i = 0; i < s->table_count; i++) {
+        const struct dr_tier_table *t = &s->table[i];
+        json_t *layout = json_object_get(s->work->layouts, t->folder);
+        DR_AUTO(json) json_t *before = json_deep_copy(layout);
+        DR_AUTO(free) int *index = dr_calloc(t->archived->shape.column_count + 1, sizeof *index);
+        dr_tier_layout_fit(layout, t->archived->engine, &t->archived->shape, &s->values[i],
+                           s->settings, planned_at(s), index);
+        DR_TRY(json_equal(before, layout) ? DR_OK
+                                          : tier_save_layout(s->work, t->folder, layout, err));
+    }
+    return DR_OK;
+}
+
 /* Makes the recorded parts from this round up to `upto` equal to the piles. */
 static enum dr_code end_round(struct sync *s, int64_t upto, struct dr_err *err)
 {
@@ -301,6 +321,7 @@ static enum dr_code end_round(struct sync *s, int64_t upto, struct dr_err *err)
     if (s->packer != nullptr) {
         DR_TRY(dr_tier_packer_flush(s->packer, &s->raw_values, err));
     }
+    DR_TRY(s->is_measured ? DR_OK : save_measures(s, err));
     if (s->start_count > 0) {
         DR_TRY(read_own_files(s, &files, err));
     }
@@ -362,6 +383,9 @@ static enum dr_code take_row(struct sync *s, const struct dr_archived_row *row, 
     bool is_left_out = dr_tier_returns_have(&s->returns, at.item);
     if (!is_left_out && s->sieve.rejects != nullptr) {
         DR_TRY(s->sieve.rejects(s->sieve.arg, row, &is_left_out, err));
+    }
+    if (!s->is_measured && !is_left_out) {
+        dr_tier_measure_row(s->values, row);
     }
     DR_TRY(dr_tier_sorter_add(s->sorter, row, is_left_out, err));
     if (s->packer != nullptr) {

@@ -10,9 +10,8 @@ static enum dr_code learn_from(struct dr_rows *rows, dr_wall_ms taken_at, const 
                                struct dr_err *err)
 {
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(ARENA_BYTES);
-    const struct dr_tier_survey survey = {.taken_at = taken_at, .rows_max = SAMPLE_ROWS};
-    struct dr_tier_values *values = nullptr;
-    DR_TRY(dr_tier_measure(rows, &survey, arena, &values, err));
+    struct dr_tier_values *values = dr_tier_values_create(rows, taken_at, arena);
+    DR_TRY(dr_tier_measure(rows, &(struct dr_tier_survey){.rows_max = SAMPLE_ROWS}, values, err));
     for (uint32_t i = 0; i < dr_rows_table_count(rows); i++) {
         const struct dr_archived_table *table = dr_rows_table_at(rows, i);
         DR_AUTO(free) char *folder = nullptr;
