@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "adapters/redis/description/keys_private.h"
-#include "adapters/redis/redis_private.h"
 
 enum { KEY, TYPE, VALUE, EXPIRES_AT, PART, COLUMNS };
 constexpr size_t ARENA_BYTES = 1024;
@@ -159,12 +158,12 @@ static enum dr_code next(void *state, const struct dr_value **value_out, struct 
 
 static void add_parts(const struct dr_archive_item *item, struct dr_str *out)
 {
-    const struct dr_item stored = {.value = item->value, .value_len = item->value_len};
-    struct redis_value value = {};
-    if (redis_value_decode(&stored, &value, nullptr) == DR_OK && value.is_big) {
-        const struct dr_rows_span span = {value.big.first_part, value.big.part_count};
+    struct keys_value value = {};
+    if (keys_value_open(&value, item, nullptr, nullptr) == DR_OK && value.form == KEYS_BIG_FORM) {
+        const struct dr_rows_span span = {value.first_part, value.part_count};
         dr_str_addn(out, &span, sizeof span);
     }
+    keys_value_fini(&value);
 }
 
 const struct rows_decoder rows_redis_decoder = {
