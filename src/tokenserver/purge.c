@@ -110,7 +110,10 @@ enum dr_code dr_tokenserver_create(const struct dr_tokenserver_options *o, struc
     t->log = log;
     t->statsd = statsd;
     copy_options(t, o);
-    enum dr_code rc = open_http(t, err);
+    enum dr_code rc = dr_purge_last_seen_init(t, o, err);
+    if (rc == DR_OK) {
+        rc = open_http(t, err);
+    }
     if (rc != DR_OK) {
         dr_tokenserver_destroy(t);
         return rc;
@@ -131,6 +134,9 @@ static void reset_run(struct dr_tokenserver *t)
         DR_AUTO(free) struct dr_purge_row *row = t->in_flight;
         t->in_flight = row->next;
         row->node->in_flight--;
+    }
+    while (t->retired.count > 0) {
+        dr_free(dr_purge_list_pop(&t->retired));
     }
     dr_purge_reset_nodes(t);
     dr_purge_scan_fini(&t->scan);
@@ -158,6 +164,8 @@ void dr_tokenserver_destroy(struct dr_tokenserver *t)
     }
     dr_http_destroy(t->http);
     dr_free(t->ca_file);
+    dr_free(t->last_seen_project);
+    dr_free(t->last_seen_sql);
     dr_free(t->passed);
     dr_free(t->override_node);
     dr_token_free_secret(t->database_url); /* it has a password in it */

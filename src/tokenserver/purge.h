@@ -10,6 +10,9 @@
 #include "obs/log.h"
 #include "obs/statsd.h"
 
+/* The default with last-seen tables: a day for tokens to expire, and time for the last upload. */
+constexpr int64_t DR_TOKENSERVER_LAST_SEEN_GRACE_S = 86700;
+
 struct dr_tokenserver_options {
     const char *database_url;
     const char *secret;         /* borrowed; the caller wipes it */
@@ -27,6 +30,8 @@ struct dr_tokenserver_options {
     int64_t range_start, range_end; /* exclusive: uid > start, uid < end */
     bool has_spanner_node;          /* then no slots are freed */
     int64_t spanner_node_id;        /* keys its data by account and key id */
+    /* Two tables of BigQuery, as PROJECT.DATASET.TABLE. Both or neither may be NULL. */
+    const char *last_seen_staging_table, *last_seen_table;
     const char *ca_file;            /* NULL: the system's authorities */
     bool uses_proxy_variables;
     uint32_t requests_max;          /* at once, over all nodes; 16 */

@@ -38,6 +38,7 @@ enum dr_purge_reason {
     DR_PURGE_HTTP_OTHER,
     DR_PURGE_TIMEOUT,
     DR_PURGE_CONNECT,
+    DR_PURGE_BIGQUERY,
     DR_PURGE_UNKNOWN,
 };
 
@@ -54,6 +55,7 @@ struct dr_purge_row {
     bool is_delayed; /* waits after a 409, which concerns only this user */
     uint32_t tries;
     enum dr_purge_reason reason; /* of the last failure */
+    enum dr_purge_kind kind; /* once it is confirmed */
     dr_mono_ms not_before;       /* of the next try */
     const char *email, *client_state;
     struct dr_purge_node *node;       /* the node to call */
@@ -152,6 +154,7 @@ struct dr_purge_gone {
 struct dr_tokenserver {
     struct dr_tokenserver_options o;
     char *database_url, *secret, *override_node, *ca_file;
+    char *last_seen_project, *last_seen_sql; /* NULL without last-seen tables */
     struct dr_purge_tuning tuning;
     struct dr_breaker_rule breaker_rule;
     struct dr_log *log;
@@ -180,6 +183,7 @@ struct dr_tokenserver {
     uint32_t gone_count[DR_PURGE_KINDS];
     size_t gone_room[DR_PURGE_KINDS];
     dr_mono_ms gone_since;
+    struct dr_purge_list retired; /* confirmed, and waiting for last_seen.c */
     uint64_t begun;     /* counted rows that are done or under way */
     uint64_t confirmed; /* counted rows that are done */
     int64_t *passed;    /* sorted uids of eligible rows that no walk fetches again */
@@ -248,6 +252,17 @@ DR_MUST enum dr_code dr_purge_erase_gone(struct dr_tokenserver *t, struct dr_err
 /* Push a failing row's replaced_at to now. Its own failure is only counted and logged. */
 void dr_purge_defer(struct dr_tokenserver *t, const struct dr_purge_row *row);
 
+/* ---- last_seen.c ---- */
+/* Sets t->last_seen_project and t->last_seen_sql. Fails unless `bq` can be started. */
+DR_MUST enum dr_code dr_purge_last_seen_init(struct dr_tokenserver *t,
+                                             const struct dr_tokenserver_options *o,
+                                             struct dr_err *err);
+/* Whether t->retired should get no more rows. */
+bool dr_purge_last_seen_is_full(const struct dr_tokenserver *t);
+/* Empties t->retired: its records go on to `gone`, or are deferred. Blocks for up to a request's
+ * timeout, so call it while no request is open. */
+void dr_purge_delete_last_seen(struct dr_tokenserver *t);
+
 /* ---- nodes.c ---- */
 void dr_purge_find_node(struct dr_tokenserver *t, int64_t id, const char *url, bool is_override,
                         struct dr_purge_node **out);
@@ -271,7 +286,9 @@ void dr_purge_destroy_nodes(struct dr_tokenserver *t);
 DR_MUST enum dr_code dr_purge_start_row(struct dr_tokenserver *t, struct dr_purge_row *row,
                                         struct dr_err *err);
 void dr_purge_take_answer(struct dr_tokenserver *t, const struct dr_http_answer *a);
-/* The row's data is gone; frees the row. */
+/* Adds the row's record to `gone`; frees the row. */
+void dr_purge_keep_gone(struct dr_tokenserver *t, struct dr_purge_row *row);
+/* The row's data is gone; takes the row. */
 void dr_purge_confirm(struct dr_tokenserver *t, struct dr_purge_row *row, enum dr_purge_kind kind);
 /* The row failed for good in this run: counted, deferred, freed. */
 void dr_purge_fail_row(struct dr_tokenserver *t, struct dr_purge_row *row);

@@ -28,6 +28,8 @@ static const char *purge_reason_name(enum dr_purge_reason reason)
         return "timeout";
     case DR_PURGE_CONNECT:
         return "connect";
+    case DR_PURGE_BIGQUERY:
+        return "bigquery_delete";
     case DR_PURGE_UNKNOWN:
         return "unknown";
     }
@@ -36,9 +38,9 @@ static const char *purge_reason_name(enum dr_purge_reason reason)
 
 /* ---- endings ---- */
 
-static void keep_gone(struct dr_tokenserver *t, const struct dr_purge_row *row,
-                      enum dr_purge_kind kind)
+void dr_purge_keep_gone(struct dr_tokenserver *t, struct dr_purge_row *row)
 {
+    const enum dr_purge_kind kind = row->kind;
     DR_ARRAY_GROW(t->gone[kind], t->gone_count[kind], t->gone_room[kind]);
     bool is_first = true;
     for (unsigned i = 0; i < DR_PURGE_KINDS; i++) {
@@ -48,24 +50,37 @@ static void keep_gone(struct dr_tokenserver *t, const struct dr_purge_row *row,
         t->gone_since = dr_mono_now();
     }
     t->gone[kind][t->gone_count[kind]++] = (struct dr_purge_gone){row->uid, row->replaced_at};
+    dr_free(row);
+}
+
+static void count_dry_run(struct dr_tokenserver *t, const struct dr_purge_row *row)
+{
+    if (row->kind != DR_PURGE_NODELESS) {
+        t->result.purged++;
+        return;
+    }
+    dr_log(t->log, DR_LOG_INFO, "would delete a record without a node",
+           "uid=%" PRId64 " action=delete_nodeless", row->uid);
+    t->result.nodeless++;
 }
 
 void dr_purge_confirm(struct dr_tokenserver *t, struct dr_purge_row *row, enum dr_purge_kind kind)
 {
-    if (!t->o.is_dry_run) {
-        dr_fault_point("tokenserver.confirmed");
-        keep_gone(t, row, kind);
-    } else if (kind == DR_PURGE_NODELESS) {
-        dr_log(t->log, DR_LOG_INFO, "would delete a record without a node",
-               "uid=%" PRId64 " action=delete_nodeless", row->uid);
-        t->result.nodeless++;
-    } else {
-        t->result.purged++;
-    }
+    row->kind = kind;
     if (kind != DR_PURGE_NODELESS) { /* those are not counted against max_records */
         t->confirmed++;
     }
-    dr_free(row);
+    if (t->o.is_dry_run) {
+        count_dry_run(t, row);
+        dr_free(row);
+        return;
+    }
+    dr_fault_point("tokenserver.confirmed");
+    if (t->last_seen_sql != nullptr && row->generation == DR_PURGE_RETIRED) {
+        dr_purge_list_push(&t->retired, row);
+    } else {
+        dr_purge_keep_gone(t, row);
+    }
 }
 
 void dr_purge_fail_row(struct dr_tokenserver *t, struct dr_purge_row *row)

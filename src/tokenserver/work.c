@@ -23,6 +23,12 @@ static bool may_begin(const struct dr_tokenserver *t)
     return t->o.max_records == 0 || t->begun < t->o.max_records;
 }
 
+/* Otherwise only the open requests are awaited. */
+static bool takes_new_work(const struct dr_tokenserver *t)
+{
+    return !t->is_stopping && !is_limit_reached(t) && !dr_purge_last_seen_is_full(t);
+}
+
 /* ---- fetching ---- */
 
 static uint32_t queue_max(const struct dr_tokenserver *t)
@@ -85,7 +91,7 @@ static enum dr_code fetch_main(struct dr_tokenserver *t, struct dr_err *err)
     for (unsigned i = 0; i < FETCHES_MAX && wants_main(t, now); i++) {
         split_off_blocked(t, now);
         DR_TRY(dr_purge_fetch(t, nullptr, &t->scan, err));
-        if (t->gone_count[DR_PURGE_NODELESS] >= t->tuning.erase_rows_max) {
+        if (t->gone_count[DR_PURGE_NODELESS] >= t->tuning.erase_rows_max || dr_purge_last_seen_is_full(t)) {
             break; /* these need no node: delete them before there are more */
         }
     }
@@ -219,10 +225,10 @@ static uint64_t choose_wait(const struct dr_tokenserver *t)
     dr_mono_ms now = dr_mono_now();
     dr_mono_ms at = now + WAIT_MS_MAX;
     bool is_full = dr_http_open_count(t->http) >= t->o.requests_max;
-    if (!t->is_stopping && !is_limit_reached(t) && wants_main(t, now)) {
+    if (takes_new_work(t) && wants_main(t, now)) {
         return 0;
     }
-    for (size_t i = 0; !t->is_stopping && !is_full && i < t->node_count; i++) {
+    for (size_t i = 0; takes_new_work(t) && !is_full && i < t->node_count; i++) {
         dr_mono_ms next = next_start(t, t->node[i], now);
         at = next < at ? next : at;
     }
@@ -290,16 +296,25 @@ static bool is_over(struct dr_tokenserver *t)
     return t->is_stopping || is_limit_reached(t) || (t->scan.is_done && !has_pending_nodes(t));
 }
 
+static bool is_last_seen_due(struct dr_tokenserver *t)
+{
+    return t->retired.count > 0 && dr_http_open_count(t->http) == 0 &&
+           (dr_purge_last_seen_is_full(t) || is_over(t));
+}
+
 static enum dr_code work_one_pass(struct dr_tokenserver *t, struct dr_err *err)
 {
     for (;;) {
         t->is_stopping =
             t->is_stopping || (t->should_stop != nullptr && t->should_stop(t->stop_arg));
-        if (!t->is_stopping && !is_limit_reached(t)) {
+        if (takes_new_work(t)) {
             DR_TRY(fetch_wanted(t, err));
             DR_TRY(start_ready(t, err));
         }
-        bool is_last = is_over(t);
+        if (is_last_seen_due(t)) {
+            dr_purge_delete_last_seen(t);
+        }
+        bool is_last = t->retired.count == 0 && is_over(t);
         if (is_last || is_erase_due(t)) {
             DR_TRY(dr_purge_erase_gone(t, err));
         }

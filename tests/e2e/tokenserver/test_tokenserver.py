@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: core='mariadb dry_run killed many_purgers' soak-only=test_purge,test_purge_trouble long
+# labels: core='mariadb dry_run killed many_purgers last_seen' soak-only=test_purge,test_purge_trouble long
 """`drover tokenserver purge` as a workload runs it: test_tokenserver.py BUILD [--long] [KIND [CASE]]"""
 import json
 import os
@@ -13,6 +13,7 @@ import time
 import urllib.parse
 
 import paths  # noqa: F401
+import tokenserver_last_seen
 import tokenserver_production
 from tokenserver_lib import END_SECONDS_MAX, FAILED, NODES, begin, end, main, once, same, truth, w, wait_for
 from tcp_proxy import Rule, TcpProxy
@@ -465,4 +466,4 @@ def case_many_purgers_delete_each_record_once():
 
 
 if __name__ == "__main__":
-    sys.exit(main(globals() | vars(tokenserver_production)))
+    sys.exit(main(globals() | vars(tokenserver_production) | vars(tokenserver_last_seen)))

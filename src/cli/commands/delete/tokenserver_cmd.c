@@ -115,6 +115,11 @@ static enum dr_code take_options(const struct dr_args *a, struct dr_tokenserver_
                                  struct dr_err *err)
 {
     o->purge_interval_s = dr_args_u64(a, "purge-interval", o->purge_interval_s);
+    o->last_seen_staging_table = dr_args_text(a, "last-seen-staging-table", nullptr);
+    o->last_seen_table = dr_args_text(a, "last-seen-table", nullptr);
+    if (o->last_seen_table != nullptr) {
+        o->grace_period_s = DR_TOKENSERVER_LAST_SEEN_GRACE_S;
+    }
     o->grace_period_s = dr_args_i64(a, "grace-period", o->grace_period_s);
     o->max_per_loop = dr_args_u64(a, "max-per-loop", o->max_per_loop);
     o->max_offset = dr_args_u64(a, "max-offset", o->max_offset);
@@ -398,7 +403,7 @@ static const struct dr_option purge_options[] = {
     {"purge-interval", "DURATION", "sleep between runs (default 3600s)", .type = DR_OPT_DURATION,
      .is_optparse = true},
     {"grace-period", "DURATION",
-     "keep replaced records this long (default 86400s); negative: a week",
+     "keep replaced records this long (default 86400s, or 86700s with --last-seen-table); negative: a week",
      .type = DR_OPT_SIGNED_DURATION, .is_optparse = true},
     {"max-per-loop", "N", "records fetched at a time (default 10)", .type = DR_OPT_U64,
      .is_optparse = true},
@@ -418,6 +423,10 @@ static const struct dr_option purge_options[] = {
      .is_optparse = true},
     {"range_start", "UID", "only records above this uid", .type = DR_OPT_I64, .is_optparse = true},
     {"range_end", "UID", "only records below this uid", .type = DR_OPT_I64, .is_optparse = true},
+    {"last-seen-staging-table", "TABLE", "BigQuery's staging table, as PROJECT.DATASET.TABLE",
+     .type = DR_OPT_TEXT, .is_optparse = true},
+    {"last-seen-table", "TABLE", "its final table; retired accounts are deleted from both, by bq",
+     .type = DR_OPT_TEXT, .is_optparse = true},
     {"human_logs", nullptr, "log plain text instead of JSON", .type = DR_OPT_FLAG,
      .is_optparse = true},
     {"metric_host", "HOST", "statsd server (default $SYNC_STATSD_HOST)", .type = DR_OPT_TEXT,
