@@ -198,7 +198,7 @@ static void note(struct dr_alerter *a, struct memory *m, const struct dr_alert *
     }
 }
 
-static void note_sent(void *arg)
+static void note_change(void *arg)
 {
     struct dr_alerter *a = arg;
     a->is_unsaved = true;
@@ -237,7 +237,7 @@ void dr_alerter_look(struct dr_alerter *a, const struct dr_health_report *r)
     }
     dr_outbox_deliver(
         &a->outbox,
-        &(struct dr_delivery){.is_urgent = a->queue != nullptr, .sent = note_sent, .arg = a});
+        &(struct dr_delivery){.is_urgent = a->queue != nullptr, .changed = note_change, .arg = a});
     if (a->is_unsaved) {
         save_memory(a);
     }

@@ -290,7 +290,7 @@ static bool is_leader(void *arg)
     return dr_queue_is_leader(n->queue);
 }
 
-static void note_sent(void *arg)
+static void note_change(void *arg)
 {
     struct dr_notifier *n = arg;
     n->is_unsaved = true;
@@ -321,7 +321,7 @@ static void look_and_send(struct dr_notifier *n, bool is_last)
     }
     save(n);
     if (!n->is_unsaved) {
-        const struct dr_delivery delivery = {is_last, is_leader, note_sent, n};
+        const struct dr_delivery delivery = {is_last, is_leader, note_change, n};
         dr_outbox_deliver(&n->outbox, &delivery);
         save(n);
     }

@@ -127,6 +127,7 @@ static enum dr_code judge_answer(const struct dr_hook *hook, const char *const *
         return dr_fail(err, DR_UNREACHABLE, "the webhook does not answer: %s", shown);
     }
     reply_out->status = answer->status;
+    reply_out->retry_after_ms = answer->retry_after_ms;
     if (!hook->hides_reply) {
         dr_copy_text(reply_out->text, sizeof reply_out->text, shown);
     }

@@ -12,6 +12,7 @@ import pathlib
 import re
 import sys
 import threading
+import time
 import urllib.parse
 
 import paths  # noqa: F401
@@ -26,11 +27,14 @@ MARKUP = "<!channel> <@U1> <http://a.example|b> & *c* _d_ [e](http://f.example) 
 class Handler(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
         text = self.rfile.read(int(self.headers["Content-Length"])).decode()
-        status = self.server.status
+        status = 400 if self.server.rejects and self.server.rejects in text else self.server.status
+        self.server.requests += 1
         if status < 300:
             self.server.bodies.append(json.loads(text))
         quoted = f"{self.path} {urllib.parse.quote(self.path, safe='')} {json.loads(text).get('routing_key')}"
         self.send_response(status)
+        if self.server.retry_after:
+            self.send_header("Retry-After", self.server.retry_after)
         self.end_headers()
         self.wfile.write(b"ok" if status < 300 else f"no_service {quoted}".encode())
 
@@ -43,6 +47,7 @@ def receiver():
     """Yields a server with its `url` and the `bodies` that it has accepted. Its refusals quote the secrets."""
     with http.server.HTTPServer(("127.0.0.1", reserve_port()), Handler) as server:
         server.bodies, server.status = [], 202
+        server.requests, server.rejects, server.retry_after = 0, None, None
         server.url = f"http://127.0.0.1:{server.server_port}/{URL_SECRET}"
         threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
         try:
@@ -159,6 +164,37 @@ def pagerduty_resolves_what_it_has_opened_and_no_file_has_its_key(site):
         site.drover("run", "1", "--yes")
         check(pathlib.Path(site.data).rename(f"{site.folder}-moved"), 0)
         same(open_incidents(server.bodies), [])
+
+
+@case("sqlite")
+def a_message_that_is_always_rejected_holds_up_no_other(site):
+    with receiver() as server:
+        configure(site, alerts={"webhook": server.url, "stuck": "1ms"})
+        submit(site)
+        server.status = 400  # for all of them, which loses none
+        site.drover("alerts", "check", code=UNHEALTHY)
+        same(server.requests, 2)
+        server.status, server.rejects = 202, '"firing"'
+        site.drover("run", "1", "--yes")
+        assert "stuck_operations" in site.drover("alerts", "check")  # the log has what is dropped
+        same([body["state"] for body in server.bodies], ["resolved"] * 2)
+        server.requests, server.rejects = 0, None
+        site.drover("alerts", "check")
+        same(server.requests, 0)  # an alert must not fire after it was resolved
+
+
+@case("sqlite")
+def retry_after_is_honoured_by_the_next_process_too(site):
+    with receiver() as server:
+        configure(site, alerts={"webhook": server.url, "stuck": "1ms"})
+        submit(site)
+        server.status, server.retry_after = 429, "3"
+        asked_at = time.time()
+        site.drover("alerts", "check", code=UNHEALTHY)
+        server.status, server.retry_after = 202, None
+        until(lambda: site.drover("alerts", "check", code=UNHEALTHY) and server.bodies)
+        assert time.time() >= asked_at + 3
+        same((server.requests, len(server.bodies)), (3, 2))
 
 
 @contextlib.contextmanager
