@@ -4,6 +4,7 @@
 #include "engine/job/promise.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 #include "archive/remote/remote.h"
 #include "data/decision.h"
@@ -113,13 +114,14 @@ static void tell_rehearsals(struct dr_plan *p, const struct rehearsals *r)
         dr_plan_add_scope(p, "rehearsal", "%s", store->purge->rehearsal);
         return;
     }
-    const char *share =
-        r->asked == 1 ? ""
-                      : dr_plan_text(p, " of %" PRIu32 " of %" PRIu32 " tables", r->done, r->asked);
+    const struct dr_nouns *nouns = dr_nouns_of(p->request->store_url);
+    const int noun_bytes = (int)strlen(nouns->items) - (r->items == 1); /* without its "s" */
+    const char *share = r->asked == 1 ? ""
+                      : dr_plan_text(p, " of %" PRIu32 " of %" PRIu32 " %ss", r->done, r->asked, nouns->collection);
     dr_plan_add_scope(p, "rehearsal",
-                      "tried on %" PRIu64 " row%s%s: %s, restored and compared in a "
+                      "tried on %" PRIu64 " %.*s%s: %s, restored and compared in a "
                       "transaction that was rolled back%s%s",
-                      r->items, r->items == 1 ? "" : "s", share,
+                      r->items, noun_bytes, nouns->items, share,
                       p->request->mask != nullptr ? p->request->kind->say.done : "deleted",
                       r->obstacle == nullptr ? "" : "; not on ",
                       r->obstacle == nullptr ? "" : r->obstacle);

@@ -14,7 +14,7 @@ from mongodb_cases import TENANT, FailPoint, main, wait_for
 import mongo_tool
 from lost_folder import lose
 from mongo_assemble import SETTINGS
-from mongo_bson import Date, Dec, Long, Ts
+from mongo_bson import Bin, Date, Dec, Long, Ts
 from mongo_client import Client
 from ports import reserve_port
 from secrecy import MARK, Vault
@@ -100,6 +100,58 @@ def numbered(count):
 
 
 # ---- documents ----
+
+def purge(shop, *options, **expected):
+    return shop.drover.run("mongodb", "purge", "--url", shop.uri, "--database", TENANT, "--collection", "c",
+                           "--filter", '{"_id": {"$lt": 30}}', "--yes", *options, **expected)
+
+
+def rehearsed(shop):
+    shop.insert(numbered(100))
+    whole = shop.documents()
+    plan = purge(shop, "--dry-run").stdout
+    assert "20 documents" in plan and "untested" not in plan, plan
+    same(shop.documents(), whole)
+    # A server that ignores transactions cannot commit one, and must not be given a delete.
+    with FailPoint(shop.client, "failCommand", failCommands=["commitTransaction", "delete"], errorCode=59) as failing:
+        assert "untested" in purge(shop, "--dry-run").stdout
+    shop.client.admin(killAllSessions=[])  # the failed commit has left its transaction open
+    same((failing.hits, shop.documents()), (1, whole))
+
+
+def queryable_encryption(shop):
+    """The documents are written in their stored form, as the restore of a dump does."""
+    key = Bin(4, bytes(range(16)))
+    for name in "enxcol_.c.esc", "enxcol_.c.ecoc":
+        shop.run(create=name, clusteredIndex={"key": {"_id": 1}, "unique": True})
+    shop.run(create="c", encryptedFields={"fields": [
+        {"keyId": key, "path": "ssn", "bsonType": "string", "queries": {"queryType": "equality"}}]})
+    shop.run(insert="c", bypassDocumentValidation=True, documents=[
+        {"_id": n, "ssn": Bin(6, b"\x0e" + bytes(range(16)) + b"\x02" + bytes(160)),
+         "__safeContent__": [Bin(0, bytes([n]) * 32)]} for n in range(50)])
+    whole = shop.documents()
+    purge(shop)
+    shop.roll_back(30, {})
+    same(shop.documents(), whole)
+
+
+def prepared_unique_index(shop):
+    shop.insert({"_id": n, "a": [{"b": n}, {"b": -n - 1}]} for n in range(100))
+    shop.index("ab", {"a.b": 1})
+    prepare = {"collMod": "c", "index": {"name": "ab", "prepareUnique": True}}
+    shop.run(**prepare)
+    purge(shop, "--dry-run")
+    shop.run(collMod="c", index={"name": "ab", "prepareUnique": False})
+    shop.insert([{"_id": 100, "a": [{"b": 29}]}])  # its twin is beyond the trial's documents
+    shop.run(**prepare)
+    whole = shop.documents()
+    assert "prepareUnique" in purge(shop, exit_code=3).stderr
+    purge(shop, "--accept", f"rejected-documents:{NS}")
+    shop.roll_back(29, {29: "unique_taken"})
+    shop.run(collMod="c", index={"name": "ab", "prepareUnique": False})
+    shop.answer(0)
+    same(shop.documents(), whole)
+
 
 def dropped_again(shop):
     shop.insert(numbered(20))
@@ -448,6 +500,9 @@ def encrypted(shop):
 CASES = {
     "the cluster, its metadata and its status documents may be named stores": on_cluster(named_store),
     "a repeat leaves later purges and drops alone": on_cluster(dropped_again),
+    "a plan rehearses the undo in a transaction": on_cluster(rehearsed),
+    "documents of Queryable Encryption come back": on_cluster(queryable_encryption),
+    "duplicates under prepareUnique need a decision": on_cluster(prepared_unique_index),
     "encrypted purges leave no value behind": on_cluster(encrypted),
     "every byte comes back, also in a second round": on_cluster(every_byte),
     "an empty timestamp is replaced only on request": server_replaces_timestamps,

@@ -434,7 +434,7 @@ enum dr_code mongodb_mask_restore(struct mongodb_restorer *r, const struct dr_ra
     if (rc == DR_OK && !r->is_dry) {
         rc = mongodb_confirm_writes(r->s, err);
     }
-    if (rc == DR_OK && bson_has_field(r->listed, "options.validator")) {
+    if (rc == DR_OK && mongodb_may_validate(r->listed)) {
         rc = mongodb_may_bypass_validation(r->s, &m->bypasses_validation, err);
     }
     while (rc == DR_OK && next_slice(m)) {

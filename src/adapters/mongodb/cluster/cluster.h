@@ -148,3 +148,8 @@ DR_MUST enum dr_code mongodb_may_drop_database(struct mongodb_store *s, const ch
 DR_MUST enum dr_code mongodb_check_may_insert(struct mongodb_store *s, struct dr_err *err);
 /* The validator of an entry of listCollections, if it refuses inserts. */
 bool mongodb_active_validator(const bson_t *listed, bson_t *out);
+/* Whether an insert should bypass validation. A document may be older than the validator, and
+ * Queryable Encryption takes its own field __safeContent__ only that way. */
+bool mongodb_may_validate(const bson_t *listed);
+/* A query for the documents that need the bypass, which the caller destroys; or NULL. */
+bson_t *mongodb_match_invalid(const bson_t *listed);

@@ -122,3 +122,23 @@ bool mongodb_active_validator(const bson_t *listed, bson_t *out)
            strcmp(mongodb_text(listed, "options.validationLevel"), "off") != 0 &&
            strcmp(mongodb_text(listed, "options.validationAction"), "warn") != 0;
 }
+
+bool mongodb_may_validate(const bson_t *listed)
+{
+    return bson_has_field(listed, "options.validator") ||
+           bson_has_field(listed, "options.encryptedFields");
+}
+
+bson_t *mongodb_match_invalid(const bson_t *listed)
+{
+    bson_t validator;
+    const bool has_validator = mongodb_active_validator(listed, &validator);
+    if (!bson_has_field(listed, "options.encryptedFields")) {
+        return has_validator ? BCON_NEW("$nor", "[", BCON_DOCUMENT(&validator), "]") : nullptr;
+    }
+    DR_AUTO(bson) bson_t *plain = BCON_NEW("__safeContent__", "{", "$exists", BCON_BOOL(false), "}");
+    if (has_validator) {
+        BCON_APPEND(plain, "$and", "[", BCON_DOCUMENT(&validator), "]");
+    }
+    return BCON_NEW("$nor", "[", BCON_DOCUMENT(plain), "]");
+}

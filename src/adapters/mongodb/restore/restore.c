@@ -146,7 +146,7 @@ static bool needs_screening(struct mongodb_restorer *r)
 /* ---- the insert ---- */
 
 struct insert_options {
-    bool bypasses_validation; /* a document may be older than the collection's validator */
+    bool bypasses_validation;
     bool keeps_timestamps;
 };
 
@@ -247,7 +247,7 @@ static enum dr_code try_insert(struct mongodb_restorer *r, struct insert_options
 static enum dr_code insert(struct mongodb_restorer *r, struct dr_err *err)
 {
     struct insert_options options = {.bypasses_validation =
-                                         bson_has_field(r->listed, "options.validator"),
+                                         mongodb_may_validate(r->listed),
                                      .keeps_timestamps = pick(r, has_empty_timestamp)};
     bool is_repeated = true;
     enum dr_code rc = DR_OK;

@@ -41,16 +41,15 @@ static enum dr_code reject_as(struct mongodb_restorer *r, uint32_t k, int32_t co
 
 static enum dr_code predict_validator(struct mongodb_restorer *r, struct dr_err *err)
 {
-    bson_t validator;
+    DR_AUTO(bson) bson_t *failing = mongodb_match_invalid(r->listed);
     bool may_bypass = true;
-    if (!mongodb_active_validator(r->listed, &validator)) {
+    if (failing == nullptr) {
         return DR_OK;
     }
     DR_TRY(mongodb_may_bypass_validation(r->s, &may_bypass, err));
     if (may_bypass) {
         return DR_OK;
     }
-    DR_AUTO(bson) bson_t *failing = BCON_NEW("$nor", "[", BCON_DOCUMENT(&validator), "]");
     pick_all(r);
     DR_TRY(mongodb_restorer_match(r, failing, err));
     return mongodb_restorer_reject_picked(r, DR_REJECT_REFUSED,
@@ -144,6 +143,11 @@ static void collect(const bson_iter_t *value, const char *path, bson_t *values)
                bson_iter_find_w_len(&inner, path, (int)bytes)) {
         collect(&inner, path + bytes + (path[bytes] == '.'), values);
     }
+}
+
+static bool takes_values_once(const bson_t *index)
+{
+    return mongodb_is_true(index, "unique") || mongodb_is_true(index, "prepareUnique");
 }
 
 /* False if the index would not hold the document. */
@@ -261,7 +265,7 @@ static enum dr_code find_faults(const struct question *q, uint32_t from, uint32_
     }
     return q->geometry != nullptr ? reject_as(q->r, from, MONGODB_BAD_GEOMETRY, err)
                                   : mongodb_restorer_reject_taken(
-                                        q->r, from, !mongodb_is_true(q->index, "unique"), err);
+                                        q->r, from, !takes_values_once(q->index), err);
 }
 
 static enum dr_code predict_faults(struct mongodb_restorer *r, const bson_t *index,
@@ -278,7 +282,7 @@ static enum dr_code predict_faults(struct mongodb_restorer *r, const bson_t *ind
     /* The lookup by _id has compared bytes, so it has missed ids that a collation calls equal. */
     bool is_collated_id =
         strcmp(mongodb_text(index, "name"), "_id_") == 0 && bson_has_field(index, "collation");
-    if (mongodb_is_true(index, "unique") || is_collated_id) {
+    if (takes_values_once(index) || is_collated_id) {
         DR_TRY(find_faults(&(struct question){.r = r, .index = index}, 0, r->count, err));
     }
     return DR_OK;

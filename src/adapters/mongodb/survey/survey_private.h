@@ -89,3 +89,11 @@ DR_MUST enum dr_code mongodb_warn_of_missing(struct mongodb_store *s,
 DR_MUST enum dr_code mongodb_series_count(struct mongodb_store *s, const bson_t *query,
                                           struct dr_collection *to, struct mongodb_use *use,
                                           struct dr_err *err);
+
+/* --- survey_rehearse.c ------------------------------------------------------------------------ */
+#define MONGODB_REJECTED "rejected-documents" /* a decision */
+/* `listed` is s->coll's entry of listCollections. Sets check->rehearsed or check->obstacle, and may
+ * require a decision. Blocks for a few seconds at most. */
+DR_MUST enum dr_code mongodb_rehearse(struct mongodb_store *s, const struct dr_range *range,
+                                      const bson_t *listed, struct dr_undo_check *check,
+                                      struct dr_err *err);

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Checks that the login may do what the rollback of s->coll needs. Reads only, on the handle's
- * thread. */
+/* Checks that the rollback of s->coll can work: the login's privileges, indexes that would reject
+ * the documents, and a rehearsal. Changes nothing, on the handle's thread. */
 #include "adapters/mongodb/cluster/cluster.h"
 #include "adapters/mongodb/filter/filter.h"
 #include "adapters/mongodb/survey/survey.h"
 #include "adapters/mongodb/survey/survey_private.h"
 #include "data/decision.h"
 #include "data/warning.h"
+#include <stdio.h>
 
 constexpr int64_t SEARCH_MS = 5000;
 
@@ -65,13 +66,13 @@ static const char *find_missing_for_drop(const struct promise *p)
                : nullptr;
 }
 
-/* Looks for a selected document that the validator rejects, for a few seconds at most. */
-static enum dr_code find_invalid(struct promise *p, const bson_t *validator, const bson_t *query,
+/* Looks for a selected document that matches `invalid`, for a few seconds at most. */
+static enum dr_code find_invalid(struct promise *p, const bson_t *invalid, const bson_t *query,
                                  struct dr_err *err)
 {
     const struct mongodb_coll *c = &p->s->coll;
     DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
-    DR_AUTO(bson) bson_t *filter = BCON_NEW("$nor", "[", BCON_DOCUMENT(validator), "]");
+    DR_AUTO(bson) bson_t *filter = bson_copy(invalid);
     if (query != nullptr) {
         BCON_APPEND(filter, "$and", "[", BCON_DOCUMENT(query), "]");
     }
@@ -82,8 +83,7 @@ static enum dr_code find_invalid(struct promise *p, const bson_t *validator, con
     enum dr_code rc = mongodb_run(p->s, c->database, command, false, true, &reply, c->ns, err);
     p->is_in_doubt = !mongodb_is_true(&reply, "ok");
     if (p->is_in_doubt || bson_has_field(&reply, "cursor.firstBatch.0")) {
-        p->missing = "bypassDocumentValidation (role dbAdmin) for documents that the validator "
-                     "rejects";
+        p->missing = "bypassDocumentValidation (role dbAdmin) for documents that are encrypted, or that the validator rejects";
     }
     return rc;
 }
@@ -94,9 +94,6 @@ static enum dr_code find_missing(struct promise *p, const struct dr_range *range
     static const struct dr_bound open = {};
     struct mongodb_store *s = p->s;
     const bson_t *query = nullptr;
-    bson_t validator;
-    DR_TRY(mongodb_coll_use(s, range->collection, err));
-    DR_TRY(mongodb_read_definition(s, &p->listed, &p->indexes, err));
     if (is_recreated && s->coll.kind == MONGODB_SHARDED) {
         DR_TRY(mongodb_chunks(s, &open, &open, count_chunk, p, err));
     }
@@ -105,46 +102,147 @@ static enum dr_code find_missing(struct promise *p, const struct dr_range *range
                      ? (is_mask ? "update (role readWrite)" : "insert (role readWrite)")
                  : is_recreated ? find_missing_for_drop(p)
                                 : nullptr;
-    if (p->missing != nullptr || !mongodb_active_validator(p->listed, &validator) ||
+    DR_AUTO(bson) bson_t *invalid = mongodb_match_invalid(p->listed);
+    if (p->missing != nullptr || invalid == nullptr ||
         mongodb_login_may_here(s, p->login, "bypassDocumentValidation")) {
         return DR_OK;
     }
     DR_TRY(mongodb_filter_use(s, range, &query, err));
-    return find_invalid(p, &validator, query, err);
+    return find_invalid(p, invalid, query, err);
+}
+
+static enum dr_code check_privileges(struct promise *p, const struct dr_range *range,
+                                     struct dr_undo_check *check, struct dr_err *err)
+{
+    DR_TRY(mongodb_read_login(p->s, &p->login, err));
+    if (p->login != nullptr) {
+        DR_TRY(find_missing(p, range, check->is_recreated, err));
+    }
+    if (p->missing == nullptr || !mongodb_login_is_enforced(p->s, p->login)) {
+        return DR_OK;
+    }
+    DR_AUTO(free)
+    char *lack = dr_asprintf("a rollback needs the privilege %s, which the login lacks; grant it, or "
+                             "give up the rollback with --irreversible",
+                             p->missing);
+    /* A login that only reads can still show the plan. */
+    const char *action = range->mask != nullptr ? "update" : "remove";
+    if (!mongodb_login_may_here(p->s, p->login, action)) {
+        dr_warn(check->warnings, DR_WARN_MISSING_PRIVILEGE, "%s", lack);
+        dr_warn(check->warnings, DR_WARN_MISSING_PRIVILEGE,
+                "the real run needs the privilege %s (role readWrite)", action);
+    } else if (p->is_in_doubt) {
+        dr_require_decision(check->warnings, DR_LOSS_INCOMPLETE_UNDO, "unproven-undo",
+                            range->collection, "%s", lack);
+    } else {
+        return dr_fail(err, DR_REFUSED, "%s: %s", range->collection, lack);
+    }
+    return DR_OK;
+}
+
+/* ---- indexes that take no new duplicates ---- */
+
+static void add_stage(bson_t *pipeline, bson_t *stage)
+{
+    char number[16];
+    (void)snprintf(number, sizeof number, "%u", bson_count_keys(pipeline));
+    BSON_APPEND_DOCUMENT(pipeline, number, stage);
+    bson_destroy(stage);
+}
+
+/* Finds a key that several documents have in the index. Each element of an array is a key. */
+static bson_t *make_duplicate_search(const bson_t *index)
+{
+    bson_t *pipeline = bson_new();
+    DR_AUTO(bson) bson_t *values = bson_new(), *key = bson_new();
+    bson_t partial;
+    bson_iter_t field;
+    if (mongodb_document(index, "partialFilterExpression", &partial)) {
+        add_stage(pipeline, BCON_NEW("$match", BCON_DOCUMENT(&partial)));
+    }
+    for (bool has_key = mongodb_list(index, "key", &field); has_key && bson_iter_next(&field);) {
+        DR_AUTO(free) char *path = dr_asprintf("$%s", bson_iter_key(&field));
+        DR_AUTO(free) char *part = dr_asprintf("$part%u", bson_count_keys(values));
+        BSON_APPEND_UTF8(values, part + 1, path);
+        BCON_APPEND(key, part + 1, "{", "$ifNull", "[", BCON_UTF8(part), BCON_NULL, "]", "}");
+    }
+    add_stage(pipeline, BCON_NEW("$project", BCON_DOCUMENT(values)));
+    for (uint32_t i = 0; i < bson_count_keys(values); i++) {
+        DR_AUTO(free) char *part = dr_asprintf("$part%u", i);
+        add_stage(pipeline, BCON_NEW("$unwind", "{", "path", BCON_UTF8(part),
+                                     "preserveNullAndEmptyArrays", BCON_BOOL(true), "}"));
+    }
+    add_stage(pipeline, BCON_NEW("$group", "{", "_id", BCON_DOCUMENT(key), "count", "{", "$sum",
+                                 BCON_INT32(1), "}", "}"));
+    add_stage(pipeline, BCON_NEW("$match", "{", "count", "{", "$gt", BCON_INT32(1), "}", "}"));
+    add_stage(pipeline, BCON_NEW("$limit", BCON_INT32(1)));
+    return pipeline;
+}
+
+/* An index with prepareUnique keeps the duplicates that it has, but would not take them again. A
+ * search that does not end in time counts as a find. */
+static enum dr_code check_prepared_index(struct promise *p, const bson_t *index,
+                                         struct dr_undo_check *check, struct dr_err *err)
+{
+    const struct mongodb_coll *c = &p->s->coll;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
+    DR_AUTO(bson) bson_t *pipeline = make_duplicate_search(index);
+    DR_AUTO(bson)
+    bson_t *command = BCON_NEW("aggregate", BCON_UTF8(c->name), "pipeline", BCON_ARRAY(pipeline),
+                               "cursor", "{", "}", "maxTimeMS", BCON_INT32(SEARCH_MS));
+    bson_t collation;
+    if (mongodb_document(index, "collation", &collation)) {
+        BSON_APPEND_DOCUMENT(command, "collation", &collation);
+    }
+    DR_TRY(mongodb_run(p->s, c->database, command, false, true, &reply, c->ns, err));
+    if (!mongodb_is_true(&reply, "ok") || bson_has_field(&reply, "cursor.firstBatch.0")) {
+        dr_require_decision(check->warnings, DR_LOSS_INCOMPLETE_UNDO, MONGODB_REJECTED, c->ns,
+                            "the index %s has prepareUnique, so a rollback cannot put duplicates "
+                            "back until that is turned off with collMod",
+                            mongodb_text(index, "name"));
+    }
+    return DR_OK;
+}
+
+static enum dr_code check_indexes(struct promise *p, struct dr_undo_check *check,
+                                  struct dr_err *err)
+{
+    bson_iter_t it;
+    bson_t index;
+    (void)bson_iter_init(&it, p->indexes);
+    while (mongodb_next_document(&it, &index)) {
+        if (mongodb_is_true(&index, "prepareUnique") && !mongodb_is_true(&index, "unique")) {
+            DR_TRY(check_prepared_index(p, &index, check, err));
+        }
+    }
+    return DR_OK;
+}
+
+/* ---- all checks ---- */
+
+static void dr_auto_promise(struct promise *p)
+{
+    bson_destroy(p->login);
+    bson_destroy(p->listed);
+    bson_destroy(p->indexes);
 }
 
 enum dr_code mongodb_check_undo(void *impl, const struct dr_range *range,
                                 struct dr_undo_check *check, struct dr_err *err)
 {
-    struct promise p = {.s = impl};
-    enum dr_code rc = check->is_erased ? DR_OK : mongodb_read_login(p.s, &p.login, err);
-    if (rc == DR_OK && p.login != nullptr) {
-        rc = find_missing(&p, range, check->is_recreated, err);
+    DR_AUTO(promise) struct promise p = {.s = impl};
+    if (check->is_erased) {
+        return DR_OK;
     }
-    if (rc == DR_OK && p.missing != nullptr && mongodb_login_is_enforced(p.s, p.login)) {
-        DR_AUTO(free)
-        char *lack =
-            dr_asprintf("a rollback needs the privilege %s, which the login lacks; grant it, or "
-                        "give up the rollback with --irreversible",
-                        p.missing);
-        /* A login that only reads can still show the plan. */
-        const char *action = range->mask != nullptr ? "update" : "remove";
-        if (!mongodb_login_may_here(p.s, p.login, action)) {
-            dr_warn(check->warnings, DR_WARN_MISSING_PRIVILEGE, "%s", lack);
-            dr_warn(check->warnings, DR_WARN_MISSING_PRIVILEGE,
-                    "the real run needs the privilege %s (role readWrite)", action);
-        } else if (p.is_in_doubt) {
-            dr_require_decision(check->warnings, DR_LOSS_INCOMPLETE_UNDO, "unproven-undo",
-                                range->collection, "%s", lack);
-        } else {
-            rc = dr_fail(err, DR_REFUSED, "%s: %s", range->collection, lack);
-        }
+    DR_TRY(mongodb_coll_use(p.s, range->collection, err));
+    if (!p.s->coll.is_there) {
+        return DR_OK;
     }
-    if (rc == DR_OK && range->mask != nullptr && !check->is_erased) {
-        rc = mongodb_mask_check(p.s, range, err);
+    DR_TRY(mongodb_read_definition(p.s, &p.listed, &p.indexes, err));
+    DR_TRY(check_privileges(&p, range, check, err));
+    DR_TRY(check_indexes(&p, check, err));
+    if (range->mask != nullptr) {
+        return mongodb_mask_check(p.s, range, err);
     }
-    bson_destroy(p.login);
-    bson_destroy(p.listed);
-    bson_destroy(p.indexes);
-    return rc;
+    return check->may_rehearse ? mongodb_rehearse(p.s, range, p.listed, check, err) : DR_OK;
 }
