@@ -15,6 +15,8 @@ cache=$("$(dirname "$0")/server_cache.sh")
 table='mongodb mongodb=8.0
 mongo-tools mongo-tools=100
 mysql mysql-server=8.4 mysql-client=8.4
+newest-mysql mysql-server=9.6 mysql-client=9.6
+newest-redis redis-server=8.8
 valkey valkey-server=9
 duckdb duckdb-cli=1.5
 seaweedfs seaweedfs=4.18
@@ -26,7 +28,8 @@ drivers django=6 psycopg2=2.9 mysqlclient=2.2 pymysql=1 pyyaml=6 jsonschema=4 py
 linters mypy=1.20 flake8=7 python=3.14
 actionlint actionlint=1.7'
 # Only for `make soak`, `make bench` and `make release`, and installed only by name.
-named_only='opensearch-2 opensearch=2.19 openjdk=21
+named_only='newest-mongodb mongodb=8.3
+opensearch-2 opensearch=2.19 openjdk=21
 opensearch-py opensearch-py=2.5
 hatchling hatchling=1 python=3.15'
 

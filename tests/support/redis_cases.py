@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs test cases on Redis and Valkey. The script's arguments are BUILD [--long] [NAME...]."""
 import contextlib
+import os
 
 from conda import find_programs
 from redis_site import Site
 from harness import DROVER, IS_LONG, Skipped, run_each, scratch_folder
 
-REDIS, VALKEY = "redis", "valkey"
+REDIS, VALKEY, NEWEST = "redis", "valkey", "newest-redis"
 cases = {}
 
 
@@ -19,13 +20,17 @@ def case(*kinds, long=(REDIS, VALKEY)):
 
 
 def main():
-    valkey = find_programs("valkey")
-    programs = {REDIS: "redis-server", VALKEY: f"{valkey.folder}/valkey-server"}
+    def find_server(kind):
+        if kind == REDIS:
+            return os.environ.get("DROVER_TEST_REDIS_SERVER", "redis-server")
+        programs = find_programs(kind)
+        if programs.why_missing:
+            raise Skipped(programs.why_missing)
+        return f"{programs.folder}/{kind.removeprefix('newest-')}-server"
 
     @contextlib.contextmanager
     def open_site(name):
-        if name.startswith(VALKEY) and valkey.why_missing:
-            raise Skipped(valkey.why_missing)
-        with scratch_folder() as folder, contextlib.closing(Site(DROVER, programs[name.split()[0]], folder)) as site:
+        server = find_server(name.split()[0])
+        with scratch_folder() as folder, contextlib.closing(Site(DROVER, server, folder)) as site:
             yield site
     return run_each(cases, open_site)

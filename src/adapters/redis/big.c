@@ -7,6 +7,7 @@
 
 #include "adapters/redis/big_private.h"
 #include "base/redact.h"
+#include "base/words.h"
 
 constexpr size_t PART_BYTES = 4 * 1024 * 1024;
 /* it has to fit into a frame of the archive, which holds 256 MiB */
@@ -117,14 +118,38 @@ static enum dr_code keep_piece(void *arg, struct dr_span piece, struct dr_err *e
     return rc;
 }
 
-/* No command creates an empty stream, or a consumer group exactly as it was. */
+/* Whether a number of XINFO STREAM is one that adding the entries brings back. Whatever else a
+ * server reports must be as in a new stream. */
+static bool is_rebuilt(const char *name, long long value)
+{
+    constexpr long long IDEMPOTENCY_DEFAULT = 100;
+    if (dr_is_listed(name, "idmp-duration idmp-maxsize")) {
+        return value == IDEMPOTENCY_DEFAULT;
+    }
+    return value == 0 ||
+           dr_is_listed(name, "length entries-added radix-tree-keys radix-tree-nodes");
+}
+
+static bool has_only_entries(const redisReply *info)
+{
+    for (size_t i = 0; i + 1 < info->elements; i += 2) {
+        const redisReply *value = info->element[i + 1];
+        if (value->type == REDIS_REPLY_INTEGER &&
+            !is_rebuilt(dr_or_empty(info->element[i]->str), value->integer)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* No command creates an empty stream, or its consumer groups and producers exactly as they were. */
 static enum dr_code is_simple_stream(struct redis_store *s, const char *node,
                                      const struct dr_item *key, bool *is_out, struct dr_err *err)
 {
     struct redis_call *call = nullptr;
     enum dr_code rc =
         redis_ask_each(s, node, REDIS_WORDS("XINFO", "STREAM", REDIS_THE_KEY), key, 1, &call, err);
-    *is_out = rc == DR_OK && redis_reply_number(call->reply, "groups") == 0 &&
+    *is_out = rc == DR_OK && has_only_entries(call->reply) &&
               redis_reply_number(call->reply, "length") > 0 &&
               redis_reply_number(call->reply, "entries-added") > 0; /* from 7.0 on */
     redis_calls_free(call, 1);

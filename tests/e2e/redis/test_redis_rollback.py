@@ -15,7 +15,7 @@ from frozen import is_frozen
 from lost_folder import lose
 from pasting import follow_printed_lines
 from peak import run_within
-from redis_cases import REDIS, VALKEY, case, main
+from redis_cases import NEWEST, REDIS, VALKEY, case, main
 from redis_site import pairs, wait_until
 from tcp_proxy import TcpProxy
 from harness import BLOCKED, KILLED, returns
@@ -244,6 +244,27 @@ def big_keys_travel_in_pieces(site):
     server.many([("LSET", key("list"), 4000, "other"), ("SETRANGE", key("string"), 1400000, "other"),
                  ("PERSIST", key("hash"))])
     assert site.rollback(code=BLOCKED) == (count - 3, 3, 0) and server("LINDEX", key("list"), 4000) == b"other"
+
+
+@case(NEWEST, long=[NEWEST])
+def a_big_stream_keeps_its_settings_and_producers(site):
+    server = site.server()
+    names = key("plain"), key("configured"), key("produced")
+    for name in names:
+        server.many(("XADD", name, f"{k}-0", "f", noise(300, k)) for k in range(1, 5000))
+    server("XCFGSET", key("configured"), "IDMP-DURATION", 5000, "IDMP-MAXSIZE", 7)
+    added = "XADD", key("produced"), "IDMP", "producer", "message", "*", "f", "v"
+    entry = server(*added)
+
+    def describe():
+        return [{field: value for field, value in pairs(server("XINFO", "STREAM", name)).items()
+                 if not field.startswith(b"radix")} for name in names]
+
+    before = describe()
+    site.purge(server.url, layout=TYPES)
+    assert site.rollback() == (3, 0, 0) and describe() == before
+    assert server(*added) == entry
+    assert server.info()["cmdstat_xsetid"].startswith("calls=1,"), "the plain stream travels in pieces"
 
 
 @case(REDIS)
