@@ -3,7 +3,7 @@
 -- By then {shard} is called {old}, and {new} is called {shard}.
 WITH t AS (SELECT * FROM pg_class WHERE oid = '"{shard}"'::regclass),
 n AS (SELECT * FROM pg_class WHERE oid = '"{new}"'::regclass),
-a AS (SELECT a.*, pg_get_expr(adbin, adrelid) AS fallback, pg_get_serial_sequence('"{shard}"', attname) AS sequence
+a AS (SELECT a.*, pg_get_expr(adbin, CASE WHEN adbin::text ~ ':varno' THEN adrelid ELSE 0 END) AS fallback, pg_get_serial_sequence('"{shard}"', attname) AS sequence
       FROM t JOIN pg_attribute a ON attrelid = t.oid AND attnum > 0 AND NOT attisdropped
       LEFT JOIN pg_attrdef ON (adrelid, adnum) = (attrelid, attnum)),
 numbered AS (SELECT a.*, q.*, c.relacl, c.relowner, c.relpersistence FROM a JOIN pg_sequence q ON seqrelid = sequence::regclass

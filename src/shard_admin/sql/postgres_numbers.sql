@@ -18,6 +18,6 @@ SELECT DISTINCT 'DO ' || quote_literal(format(
            seqrelid::regclass, CASE WHEN seqincrement > 0 THEN '>' ELSE '<' END)))
 FROM pg_attribute JOIN pg_type y ON y.oid = atttypid AND typcategory = 'N' LEFT JOIN pg_attrdef ON (adrelid, adnum) = (attrelid, attnum)
 JOIN pg_sequence ON seqrelid = pg_get_serial_sequence('"{shard}"', attname)::regclass
-    OR pg_get_expr(adbin, adrelid) = format('nextval(%L::regclass)', seqrelid::regclass)
+    OR pg_get_expr(adbin, CASE WHEN adbin::text ~ ':varno' THEN adrelid ELSE 0 END) = format('nextval(%L::regclass)', seqrelid::regclass)
        AND has_sequence_privilege(seqrelid, 'SELECT') AND has_sequence_privilege(seqrelid, 'UPDATE')
 WHERE attrelid = '"{shard}"'::regclass AND attnum > 0 AND NOT attisdropped

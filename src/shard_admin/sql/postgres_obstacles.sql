@@ -35,10 +35,10 @@ flaws(name, effect) AS (
         WHERE NOT pg_has_role(relowner, 'USAGE')
     UNION ALL SELECT 'row-security', 'its policies hide rows from this account; use one with BYPASSRLS' FROM t
         WHERE row_security_active(oid)
-    UNION ALL SELECT 'constraint:' || conname, CASE WHEN contype = 'c' THEN 'shards would check the old rows; validate or drop it'
+    UNION ALL SELECT 'constraint:' || conname, CASE WHEN contype IN ('c', 'n') THEN 'shards would check the old rows; validate or drop it'
                                                     ELSE 'shards have no exclusion or deferrable constraints; replace it' END
         FROM t JOIN pg_constraint ON conrelid = t.oid AND is_plain
-        WHERE contype = 'x' OR contype IN ('p', 'u') AND condeferrable OR contype = 'c' AND NOT convalidated),
+        WHERE contype = 'x' OR contype IN ('p', 'u') AND condeferrable OR contype IN ('c', 'n') AND NOT convalidated),
 changes(name, effect, off, back, valid, remark) AS (
     SELECT 'foreign-key:' || conname, format('from %s to %s; it is dropped', conrelid::regclass, confrelid::regclass),
            format('ALTER TABLE %s DROP CONSTRAINT IF EXISTS %I', conrelid::regclass, conname),

@@ -13,9 +13,9 @@ a AS (
          WHERE l.oid = attcollation AND attcollation <> y.typcollation),
         CASE WHEN attidentity <> '' THEN format('GENERATED %s AS IDENTITY (SEQUENCE NAME %I %s)',
                  CASE attidentity WHEN 'a' THEN 'ALWAYS' ELSE 'BY DEFAULT' END, s.relname, s.options)
-             WHEN attgenerated <> '' THEN format('GENERATED ALWAYS AS (%s) %s', pg_get_expr(adbin, adrelid),
+             WHEN attgenerated <> '' THEN format('GENERATED ALWAYS AS (%s) %s', pg_get_expr(adbin, CASE WHEN adbin::text ~ ':varno' THEN adrelid ELSE 0 END),
                  CASE attgenerated WHEN 's' THEN 'STORED' END)
-             ELSE 'DEFAULT ' || pg_get_expr(adbin, adrelid) END,
+             ELSE 'DEFAULT ' || pg_get_expr(adbin, CASE WHEN adbin::text ~ ':varno' THEN adrelid ELSE 0 END) END,
         CASE WHEN attnotnull THEN 'NOT NULL' END) AS definition
     FROM t JOIN pg_attribute a ON attrelid = t.oid AND attnum > 0 AND NOT attisdropped
     JOIN pg_type y ON y.oid = atttypid

@@ -333,7 +333,7 @@ static enum dr_code record_relative(const struct examining *x, const struct dr_l
                                     struct dr_legal_hold *relative, struct dr_err *err)
 {
     DR_AUTO(sql_table) struct dr_sql_table *t = nullptr;
-    DR_TRY(dr_sql_table_read(x->db, relative->database, relative->table, DR_SQL_STORAGE, &t, err));
+    DR_TRY(dr_sql_table_read(x->db, relative->database, relative->table, DR_SQL_STORAGE | DR_SQL_UNENFORCED, &t, err));
     record_table(t, relative);
     relative->zone = hold->zone;
     return record_rows(x, t, relative, err);
@@ -382,11 +382,11 @@ static enum dr_code find_table(const struct examining *x, const char *schema, co
 {
     const char *dot = strchr(name, '.');
     enum dr_code rc = schema != nullptr
-                          ? dr_sql_table_read(x->db, schema, name, DR_SQL_STORAGE, out, err)
+                          ? dr_sql_table_read(x->db, schema, name, DR_SQL_STORAGE | DR_SQL_UNENFORCED, out, err)
                           : dr_fail(err, DR_NOT_FOUND, "the URL names no database");
     if (rc == DR_NOT_FOUND && dot != nullptr) {
         schema = dr_arena_printf(x->arena, "%.*s", (int)(dot - name), name);
-        rc = dr_sql_table_read(x->db, schema, dot + 1, DR_SQL_STORAGE, out, err);
+        rc = dr_sql_table_read(x->db, schema, dot + 1, DR_SQL_STORAGE | DR_SQL_UNENFORCED, out, err);
     }
     return rc;
 }

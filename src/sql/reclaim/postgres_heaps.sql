@@ -12,7 +12,9 @@ SELECT c.oid::bigint, format('%s.%I', c.relnamespace::regnamespace, c.relname),
                 WHERE indrelid = c.oid AND indisunique AND indisvalid AND indpred IS NULL
                   AND 0 <> ALL (indkey)
                   AND NOT EXISTS (SELECT FROM pg_catalog.pg_attribute
-                                  WHERE attrelid = c.oid AND attnum = ANY (indkey) AND NOT attnotnull))
+                                  WHERE attrelid = c.oid AND attnum = ANY (indkey) AND NOT attnotnull)
+                  AND NOT EXISTS (SELECT FROM pg_catalog.pg_constraint
+                                  WHERE conrelid = c.oid AND contype = 'n' AND NOT convalidated AND conkey[1] = ANY (indkey)))
             THEN 'pg_repack needs a primary key, or a unique key without NULLs'
             WHEN EXISTS (SELECT FROM pg_catalog.pg_index WHERE indrelid = c.oid AND NOT indisvalid)
             THEN 'it has an invalid index, which pg_repack would not rebuild'

@@ -7,6 +7,6 @@ FROM pg_attribute c LEFT JOIN pg_attrdef ON adrelid = c.attrelid AND adnum = c.a
     WHERE attrelid = ANY (c.attrelid || ARRAY(SELECT relid::oid FROM pg_partition_tree(c.attrelid)))
       AND attname = c.attname AND atthasmissing) first(value)
 WHERE c.attrelid = to_regclass(?::text) AND c.attname = ?::text
-  AND (pg_get_expr(adbin, adrelid) IN (CASE c.atttypid WHEN 'bool'::regtype THEN (value = 't')::text ELSE value END,
+  AND (pg_get_expr(adbin, CASE WHEN adbin::text ~ ':varno' THEN adrelid ELSE 0 END) IN (CASE c.atttypid WHEN 'bool'::regtype THEN (value = 't')::text ELSE value END,
                                        format('%L::%s', value, format_type(c.atttypid, -1)))) IS NOT TRUE
 HAVING count(DISTINCT value) = 1

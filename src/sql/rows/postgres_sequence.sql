@@ -8,7 +8,7 @@ s AS MATERIALIZED (
         (SELECT refobjid FROM pg_attribute JOIN pg_attrdef d ON (adrelid, adnum) = (attrelid, attnum)
          JOIN pg_depend ON classid = 'pg_attrdef'::regclass AND objid = d.oid AND refobjid <> attrelid
          WHERE attrelid = tab::regclass AND attname = col LIMIT 1),
-        (SELECT to_regclass(substring(pg_get_expr(adbin, adrelid) FROM '^nextval[(][(]''(.*)''::text[)]')) -- found by name at each call
+        (SELECT to_regclass(substring(pg_get_expr(adbin, CASE WHEN adbin::text ~ ':varno' THEN adrelid ELSE 0 END) FROM '^nextval[(][(]''(.*)''::text[)]')) -- found by name at each call
          FROM pg_attribute JOIN pg_attrdef ON (adrelid, adnum) = (attrelid, attnum) WHERE attrelid = tab::regclass AND attname = col),
         pg_get_serial_sequence(tab, col)::regclass))
 SELECT CASE WHEN steps > 1000 AND has_sequence_privilege(seqrelid, 'UPDATE') THEN setval(seqrelid, (last + steps * step)::bigint)

@@ -94,10 +94,23 @@ static bool has_columns(const struct dr_sql_foreign_key *k)
     return true;
 }
 
+static void mark_unenforced(struct dr_sql_foreign_key *k)
+{
+    k->is_unenforced = true;
+    k->on_delete = DR_SQL_RESTRICT; /* whatever it declares, no child changes */
+}
+
 static void take_parent(struct sql_reading *r, const struct dr_value *v)
 {
     struct dr_sql_table *t = r->table;
-    const struct dr_sql_foreign_key *k = take_key(r, v, &t->foreign_key, &t->foreign_key_count, 4);
+    const bool is_unenforced = r->x.is_pg && sql_table_is_true(&v[11]);
+    if (is_unenforced && !r->lists_unenforced) {
+        return;
+    }
+    struct dr_sql_foreign_key *k = take_key(r, v, &t->foreign_key, &t->foreign_key_count, 4);
+    if (k != nullptr && is_unenforced) {
+        mark_unenforced(k);
+    }
     if (k != nullptr && !has_columns(k)) {
         r->x.rc = dr_fail(r->x.err, DR_STALE, "the columns of %s changed while they were read",
                           t->quoted);
@@ -111,7 +124,14 @@ void sql_table_read_parents(struct sql_reading *r)
 
 static void take_child(struct sql_reading *r, const struct dr_value *v)
 {
+    const bool is_unenforced = r->x.is_pg && sql_table_is_true(&v[18]);
+    if (is_unenforced && !r->lists_unenforced) {
+        return;
+    }
     struct dr_sql_foreign_key *k = take_key(r, v, &r->table->child, &r->table->child_count, 7);
+    if (k != nullptr && is_unenforced) {
+        mark_unenforced(k);
+    }
     if (k != nullptr) {
         k->root_schema = sql_table_text(r, &v[11]);
         k->root_table = sql_table_text(r, &v[12]);

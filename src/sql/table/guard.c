@@ -3,6 +3,7 @@
 #include "sql/table/guard.h"
 
 #include "data/consent.h"
+#include "base/words.h"
 
 /* ---- listing ---- */
 
@@ -77,6 +78,28 @@ static void list_own(struct listing *l, const struct dr_sql_table *t)
     }
 }
 
+/* PostgreSQL prints and reads every type, and SQLite has only five. */
+static bool can_carry(const struct dr_sql_table *t, const struct dr_sql_column *c)
+{
+    return t->dialect != DR_SQL_MARIADB || c->logical != DR_LOGICAL_OTHER || !c->is_archived ||
+           dr_is_listed(c->base_type, "inet4 inet6 vector geometry point linestring polygon "
+                                      "multipoint multilinestring multipolygon geomcollection "
+                                      "geometrycollection");
+}
+
+static void list_columns(struct listing *l, const struct dr_sql_table *t)
+{
+    for (const struct dr_sql_column *c = t->column; c < t->column + t->column_count; c++) {
+        if (!can_carry(t, c)) {
+            add_reason(l, DR_OBSTACLE_ARCHIVE,
+                       dr_arena_printf(l->arena,
+                                       "its column %s has the type %s, which this version of "
+                                       "drover cannot archive exactly",
+                                       c->name, c->type));
+        }
+    }
+}
+
 static void list_triggers(struct listing *l, const struct dr_sql_table *t)
 {
     for (uint32_t i = 0; i < t->trigger_count; i++) {
@@ -140,6 +163,7 @@ void dr_sql_obstacles(const struct dr_sql_table *t, struct dr_arena *a,
     struct listing l = {.arena = a, .end = out};
     *out = nullptr;
     list_own(&l, t);
+    list_columns(&l, t);
     for (uint32_t i = 0; i < t->heirs.count; i++) {
         const struct dr_sql_relative *heir = &t->heirs.at[i];
         add(&l, (struct dr_sql_obstacle){

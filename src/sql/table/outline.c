@@ -328,7 +328,7 @@ static enum dr_code add_parents_of_partitions(struct dr_sqldb *db, const struct 
         const struct dr_sql_relative *name = &whole->partitions.at[i];
         DR_AUTO(sql_table) struct dr_sql_table *partition = nullptr;
         if (strcmp(name->schema, t->schema) == 0) { /* the login may not use another */
-            rc = dr_sql_table_read(db, name->schema, name->name, 0, &partition, err);
+            rc = dr_sql_table_read(db, name->schema, name->name, DR_SQL_UNENFORCED, &partition, err);
         }
         if (partition != nullptr) {
             add_parents(partition, parents);
@@ -362,7 +362,7 @@ static enum dr_code add_sql_table(struct dr_sqldb *db, const json_t *name, bool 
                                  .table = json_string_value(json_array_get(name, 1))};
     DR_AUTO(json) json_t *columns = json_array();
     DR_AUTO(json) json_t *parents = json_array();
-    DR_TRY(dr_sql_table_read(db, size.schema, size.table, 0, &t, err));
+    DR_TRY(dr_sql_table_read(db, size.schema, size.table, DR_SQL_UNENFORCED, &t, err));
     DR_TRY(is_measured ? measure(db, t, &size, err) : DR_OK);
     DR_TRY(t->is_partitioned ? add_parents_of_partitions(db, t, &parents, err) : DR_OK);
     add_parents(t, &parents);

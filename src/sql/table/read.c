@@ -35,8 +35,10 @@ static void add_mariadb_read(const struct dr_sql_column *c, const char *charset,
     if (marks_error) {
         dr_str_addf(sql, "IF(%s + 0 = 0, %s, ", c->quoted, charset == nullptr ? "' '" : "x'20'");
     }
-    if (charset == nullptr) {
+    if (charset == nullptr && strcmp(c->base_type, "vector") != 0) {
         dr_str_add(sql, c->quoted);
+    } else if (charset == nullptr) { /* libmariadb rejects MySQL's number for this type */
+        dr_str_addf(sql, "CAST(%s AS BINARY)", c->quoted);
     } else if (c->charset == nullptr || strcmp(c->charset, charset) != 0) {
         dr_str_addf(sql, "CAST(CONVERT(%s USING %s) AS BINARY)", c->quoted, charset);
     } else if (dr_is_listed(c->base_type, "text mediumtext longtext")) {

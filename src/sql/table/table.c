@@ -73,7 +73,12 @@ static void read_facts(struct sql_reading *r, unsigned facts, bool needs_rows)
                  {DR_SQL_STORAGE, sql_table_read_shard},
                  {DR_SQL_PRIVILEGES, sql_table_read_privileges}};
     const struct dr_sql_table *t = r->table;
+    r->lists_unenforced = (facts & DR_SQL_UNENFORCED) != 0;
     sql_table_ask(r, r->sql->table, take_table);
+    if ((facts & DR_SQL_ONLY_TO_READ) != 0) {
+        r->has_restrictions = t->has_row_security;
+        r->lacks_triggers = true;
+    }
     sql_table_ask(r, r->has_timescale ? timescale_table_sql : nullptr, take_hypertable);
     sql_table_ask(r, r->has_restrictions ? postgres_restrictions_sql : nullptr, take_restrictions);
     if (t->has_row_security && t->sight == DR_SEES_ALL) { /* perhaps only while it was empty */

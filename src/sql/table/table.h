@@ -103,6 +103,7 @@ struct dr_sql_foreign_key {
     enum dr_sql_action on_delete;
     bool is_self;
     bool is_parent_partitioned;
+    bool is_unenforced; /* the server neither checks it nor acts on it; see DR_SQL_UNENFORCED */
 
     /* Only in `child`: */
     const char *root_schema, *root_table; /* of which the child is a partition, or NULL */
@@ -222,6 +223,10 @@ enum dr_sql_facts : uint32_t {
     DR_SQL_CHILDREN = 1,
     DR_SQL_STORAGE = 2,
     DR_SQL_PRIVILEGES = 4,
+    DR_SQL_UNENFORCED = 8, /* also the foreign keys that only say which rows belong together */
+    /* Leaves out the triggers, and what follows from policies and deferrable constraints. Those
+     * take a look at every partition. */
+    DR_SQL_ONLY_TO_READ = 16,
     DR_SQL_FOR_GUARDS = DR_SQL_CHILDREN | DR_SQL_STORAGE,
 };
 

@@ -19,6 +19,7 @@ struct sql_reading {
 
     size_t room, inner_room[4]; /* of the arrays that the running query fills */
     bool lacks_parents, lacks_children, lacks_triggers, lacks_partitions; /* false if not known */
+    bool lists_unenforced;
     bool has_restrictions, has_publications, has_shard_ledger, has_timescale, is_readable;
 };
 

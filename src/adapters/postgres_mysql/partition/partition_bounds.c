@@ -265,6 +265,7 @@ static bool take(struct search *s, const struct partition_entry *e, enum method 
 {
     struct dr_partition *p = &s->p;
     p->is_emptied = method == EMPTY;
+    p->siblings = e->siblings;
     const char *obstacle = nullptr;
     uint64_t unexpected_rows = 0;
     uint64_t rows = 0;

@@ -1,21 +1,24 @@
 -- SPDX-License-Identifier: Apache-2.0
 -- Why a partition cannot be dropped and made again, if there is a reason.
+-- The planner expects 1,000 rows of a function and would scan the catalog, but it looks the items of an array up.
 WITH top AS (SELECT to_regclass(?::text) AS oid),
-tree AS (SELECT c.* FROM top, pg_catalog.pg_partition_tree(top.oid) t JOIN pg_catalog.pg_class c ON c.oid = t.relid),
+tree AS (SELECT * FROM pg_catalog.pg_class WHERE oid = ANY (ARRAY(SELECT relid::oid FROM top, pg_catalog.pg_partition_tree(top.oid)))),
 family AS (SELECT oid FROM tree UNION SELECT relid FROM top, pg_catalog.pg_partition_ancestors(top.oid))
 SELECT reason FROM (
     SELECT 1, format('this login does not own %s', c.oid::regclass) FROM pg_catalog.pg_class c
-    WHERE (c.oid IN (SELECT oid FROM tree) OR c.oid = (SELECT inhparent FROM pg_catalog.pg_inherits, top WHERE inhrelid = top.oid))
+    WHERE c.oid = ANY (ARRAY(SELECT oid FROM tree UNION SELECT inhparent FROM pg_catalog.pg_inherits WHERE inhrelid = (SELECT oid FROM top)))
       AND NOT pg_has_role(c.relowner, 'USAGE')
     UNION ALL SELECT 2, format('this login may not create tables in the schema %s', relnamespace::regnamespace) FROM tree
     WHERE NOT has_schema_privilege(relnamespace, 'CREATE')
     UNION ALL SELECT 3, format('%s is a foreign table', oid::regclass) FROM tree WHERE relkind = 'f'
     UNION ALL SELECT 4, format('a foreign key of %s refers to it', conrelid::regclass) FROM pg_catalog.pg_constraint
-    WHERE contype = 'f' AND confrelid IN (SELECT oid FROM family)
+    WHERE contype = 'f' AND confrelid = ANY (ARRAY(SELECT oid FROM family)) AND oid = ANY (ARRAY(
+        SELECT objid FROM pg_catalog.pg_depend WHERE refclassid = 'pg_catalog.pg_class'::regclass AND refobjid = ANY (ARRAY(SELECT oid FROM family))
+          AND refobjsubid > 0 AND classid = 'pg_catalog.pg_constraint'::regclass AND deptype = 'n'))
     UNION ALL SELECT 5, format('a drop would not run the trigger %I', tgname) FROM pg_catalog.pg_trigger
-    WHERE tgrelid IN (SELECT oid FROM family) AND tgtype & 8 <> 0 AND tgenabled IN ('O', 'A')
+    WHERE tgrelid = ANY (ARRAY(SELECT oid FROM family)) AND tgtype & 8 <> 0 AND tgenabled IN ('O', 'A')
     UNION ALL SELECT 5, format('a drop would not run the rule %I', rulename) FROM pg_catalog.pg_rewrite
-    WHERE ev_class IN (SELECT oid FROM family) AND ev_type = '4'
+    WHERE ev_class = ANY (ARRAY(SELECT oid FROM family)) AND ev_type = '4'
     UNION ALL SELECT 6, format('the subscribers of the publication %I would keep its rows', p.pubname) FROM pg_catalog.pg_publication p
     WHERE p.pubdelete AND EXISTS (SELECT 1 FROM pg_catalog.pg_get_publication_tables(p.pubname::text) t
                                   WHERE t.relid IN (SELECT oid FROM family))
@@ -34,5 +37,5 @@ SELECT reason FROM (
                                                      AND e.objid = d.objid AND e.deptype IN ('P', 'i'))
         ELSE true END
     UNION ALL SELECT 9, 'it belongs to an extension' FROM pg_catalog.pg_depend
-    WHERE classid = 'pg_class'::regclass AND objid IN (SELECT oid FROM tree) AND deptype = 'e'
+    WHERE classid = 'pg_class'::regclass AND objid = ANY (ARRAY(SELECT oid FROM tree)) AND deptype = 'e'
 ) o(rank, reason) ORDER BY rank, reason LIMIT 1

@@ -3,25 +3,26 @@
 -- siblings have all gained to protect rows or replicas. Each row is a statement that follows them, and words for the report.
 -- Takes today's parent, and "inherited" of the definition.
 WITH given AS (SELECT d ->> 'id' AS id, d AS was, to_regclass(?::text)::oid AS parent FROM (SELECT ?::text::jsonb) g(d)),
-tree AS (SELECT * FROM pg_catalog.pg_class WHERE oid IN (
-    SELECT to_regclass(id) FROM given UNION SELECT relid FROM given, pg_partition_tree(to_regclass(id)))),
+tree AS (SELECT * FROM pg_catalog.pg_class WHERE oid = ANY (ARRAY(
+    SELECT to_regclass(id)::oid FROM given UNION SELECT relid FROM given, pg_partition_tree(to_regclass(id))))),
 family AS (
-    SELECT c.oid, relowner, CASE c.oid WHEN parent THEN '' ELSE format('%s.%I', relnamespace::regnamespace, relname) END AS name
+    SELECT c.oid, relowner, relrowsecurity, relreplident,
+           CASE c.oid WHEN parent THEN '' ELSE format('%s.%I', relnamespace::regnamespace, relname) END AS name
     FROM given, pg_catalog.pg_class c
     WHERE c.oid = ANY (parent || ARRAY(SELECT inhrelid FROM pg_catalog.pg_inherits WHERE inhparent = parent))),
 gained AS (
     SELECT bool_and(relrowsecurity AND was ->> 'had_security' IS DISTINCT FROM 'true') AS security,
            bool_and(relreplident = 'f' AND was ->> 'had_full_identity' IS DISTINCT FROM 'true') AS full_identity
-    FROM given, pg_catalog.pg_class WHERE oid IN (SELECT oid FROM family WHERE name <> '')),
+    FROM given, family WHERE name <> ''),
 idx AS (
     SELECT i.*, x.relispartition, format('%s.%I', x.relnamespace::regnamespace, x.relname) AS name,
            substring(pg_get_indexdef(indexrelid) FROM ' USING .*') AS body
-    FROM pg_catalog.pg_index i JOIN pg_catalog.pg_class x ON x.oid = indexrelid
-    WHERE indrelid IN (SELECT oid FROM tree UNION SELECT parent FROM given)),
+    FROM pg_catalog.pg_index i, LATERAL (SELECT * FROM pg_catalog.pg_class WHERE oid = indexrelid LIMIT 1) x
+    WHERE indrelid = ANY (ARRAY(SELECT oid FROM tree UNION SELECT parent FROM given))),
 acl AS (
     SELECT oid, relowner, '' AS columns, NULL AS attname, (aclexplode(relacl)).* FROM tree
     UNION ALL SELECT t.oid, relowner, format(' (%I)', attname), attname::text, (aclexplode(attacl)).*
-    FROM tree t JOIN pg_catalog.pg_attribute ON attrelid = t.oid AND NOT attisdropped)
+    FROM tree t, LATERAL (SELECT * FROM pg_catalog.pg_attribute WHERE attrelid = t.oid AND NOT attisdropped OFFSET 0) a)
 SELECT line, words FROM (
     SELECT 1, COALESCE((SELECT format('ALTER TABLE %s DROP CONSTRAINT %I', conrelid::regclass, conname) FROM pg_catalog.pg_constraint
                         WHERE conrelid = indrelid AND conindid = indexrelid AND contype IN ('p', 'u', 'x')), 'DROP INDEX ' || name),

@@ -39,6 +39,7 @@ static void list(struct dr_partition *p, const char *id, struct partition_level 
                                      .id = dr_sql_cell(&rows, i, 1),
                                      .rows = dr_sql_cell(&rows, i, 1),
                                      .bound = dr_sql_cell(&rows, i, 2),
+                                     .siblings = dr_sql_cell(&rows, i, 5),
                                      .has_partitions = dr_sql_cell(&rows, i, 3)[0] == '1'};
     }
 }
@@ -49,7 +50,8 @@ static json_t *define(struct dr_partition *p, const char *id, const char **obsta
     if (obstacle.count == 0 && p->is_emptied) {
         obstacle = partition_ask(p, partition_swap_obstacles_sql, id, nullptr);
     }
-    const struct dr_sql_rows rows = partition_ask(p, partition_definition_sql, id, nullptr);
+    const struct dr_sql_rows rows =
+        partition_ask(p, partition_definition_sql, id, p->siblings != nullptr ? p->siblings : "{}");
     *obstacle_out = obstacle.count == 0 ? nullptr : dr_sql_cell(&obstacle, 0, 0);
     json_t *out =
         json_pack("{s:s, s:[], s:[], s:[], s:[]}", "id", id, "create", "fit", "attach", "triggers");
@@ -185,8 +187,8 @@ static void revoke_defaults(struct dr_partition *p)
         p,
         "SELECT DISTINCT format('REVOKE ALL ON %s FROM %s', c.oid::regclass, CASE a.grantee WHEN 0 "
         "THEN 'PUBLIC' ELSE a.grantee::regrole::text END) FROM pg_catalog.pg_class c, "
-        "aclexplode(c.relacl) a WHERE a.grantee <> c.relowner AND format('%s.%I', "
-        "c.relnamespace::regnamespace, c.relname) IN (SELECT jsonb_array_elements_text(?::jsonb))",
+        "aclexplode(c.relacl) a WHERE a.grantee <> c.relowner AND c.oid = ANY (ARRAY("
+        "SELECT to_regclass(jsonb_array_elements_text(?::jsonb))::oid))",
         member(p, "tables"), nullptr);
     for (size_t i = 0; i < rows.count; i++) {
         dr_sql_run(&p->x, "%s", dr_sql_cell(&rows, i, 0));

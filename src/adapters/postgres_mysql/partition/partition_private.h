@@ -23,6 +23,7 @@ struct dr_partition {
 
     json_t *planned;          /* {"name", "definition", "recheck"} */
     const json_t *definition; /* the dialect's own */
+    const char *siblings;     /* of the survey's entry; NULL in a step */
     bool is_emptied;          /* its rows go, and an empty partition takes its place */
     const char *successor;    /* the quoted name of a renamed table, or NULL */
     const char *staging;      /* the name of the table for the detached rows */
@@ -36,10 +37,11 @@ struct dr_partition {
 /* A partition as the survey sees it. */
 struct partition_entry {
     const char *name;
-    const char *id;    /* how the dialect finds it */
-    const char *rows;  /* for FROM */
-    const char *bound; /* as in its definition: "FOR VALUES FROM (1) TO (9)", "VALUES IN (1)" */
-    const char *below; /* MariaDB: the bound of the partition before it, or NULL */
+    const char *id;       /* how the dialect finds it */
+    const char *rows;     /* for FROM */
+    const char *bound;    /* as in its definition: "FOR VALUES FROM (1) TO (9)", "VALUES IN (1)" */
+    const char *below;    /* MariaDB: the bound of the partition before it, or NULL */
+    const char *siblings; /* PostgreSQL: what they have in common, as JSON */
     bool has_partitions;
 };
 

@@ -136,8 +136,10 @@ void partition_load_table(struct dr_partition *p)
     if (dr_sql_ok(&p->x)) {
         p->restorable =
             w.restorable == nullptr ? nullptr : dr_sql_format(&p->x, "%s", w.restorable);
-        p->x.rc = dr_sql_table_describe(p->store->db, w.table->schema, w.table->name, &p->table,
-                                        p->x.err);
+        /* PostgreSQL's triggers are found by partition_obstacles.sql. */
+        const unsigned facts = p->x.is_pg ? DR_SQL_ONLY_TO_READ : 0;
+        p->x.rc = dr_sql_table_read(p->store->db, w.table->schema, w.table->name, facts, &p->table,
+                                    p->x.err);
     }
 }
 

@@ -87,7 +87,7 @@ static const char line_sql[] =
     "' "
     "CACHE ' || q.seqcache || CASE WHEN q.seqcycle THEN ' CYCLE' ELSE '' END || ')' WHEN e.adbin "
     "IS "
-    "NOT NULL THEN ' DEFAULT ' || pg_get_expr(e.adbin, e.adrelid) ELSE '' END || CASE WHEN "
+    "NOT NULL THEN ' DEFAULT ' || pg_get_expr(e.adbin, 0) ELSE '' END || CASE WHEN "
     "a.attnotnull THEN ' NOT NULL' ELSE '' END FROM (SELECT " RELATION " AS oid) r JOIN "
     "pg_catalog.pg_attribute a ON a.attrelid = r.oid JOIN pg_catalog.pg_type y ON y.oid = "
     "a.atttypid LEFT JOIN pg_catalog.pg_collation o ON o.oid = a.attcollation LEFT JOIN "

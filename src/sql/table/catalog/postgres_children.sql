@@ -5,6 +5,7 @@ WITH t AS (SELECT to_regclass(format('%I.%I', ?::text, ?::text))::oid AS oid),
 tree AS (SELECT oid FROM t UNION SELECT relid::oid FROM t, pg_partition_tree(t.oid)),
 declared AS (
     SELECT f.*, to_jsonb(f) -> 'confdelsetcols' AS resets, to_jsonb(f) @> '{"conperiod": true}' AS has_period,
+           to_jsonb(f) @> '{"conenforced": false}' AS is_unenforced,
            ARRAY(SELECT attname FROM unnest(conkey) WITH ORDINALITY u(number, place), pg_attribute
                  WHERE attrelid = conrelid AND attnum = number ORDER BY place) AS names
     FROM pg_constraint f WHERE contype = 'f' AND confrelid = ANY (ARRAY(SELECT oid FROM tree))
@@ -28,7 +29,7 @@ SELECT f.conname::text, place, n.nspname::text, c.relname::text, f.names[place]:
        has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT') AND NOT row_security_active(c.oid),
        EXISTS (SELECT FROM pg_index, pg_attribute WHERE indrelid = c.oid AND indisvalid
                   AND attrelid = c.oid AND attnum = indkey[0] AND attname = ANY (f.names)),
-       p.oid <> (SELECT oid FROM t), c.oid <> f.conrelid, f.has_period
+       p.oid <> (SELECT oid FROM t), c.oid <> f.conrelid, f.has_period, f.is_unenforced
 FROM listed JOIN declared f ON f.oid = key JOIN pg_class c ON c.oid = child JOIN pg_namespace n ON n.oid = c.relnamespace
 CROSS JOIN LATERAL (SELECT oid, relname, relnamespace, relkind FROM pg_class WHERE oid = f.confrelid LIMIT 1) p
 LEFT JOIN pg_class root ON c.relispartition AND root.oid = pg_partition_root(c.oid)

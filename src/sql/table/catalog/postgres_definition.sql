@@ -18,4 +18,7 @@ SELECT string_agg(line, chr(10) ORDER BY line COLLATE "C") FROM (
     UNION ALL SELECT format('rule %s %s', rulename, ev_enabled)
     FROM pg_catalog.pg_rewrite WHERE ev_class = (SELECT oid FROM r)
     UNION ALL SELECT format('child %s %s %s', conrelid, conname, confdeltype)
-    FROM pg_catalog.pg_constraint WHERE confrelid = (SELECT oid FROM r) AND contype = 'f') d
+    FROM pg_catalog.pg_constraint WHERE confrelid = (SELECT oid FROM r) AND contype = 'f'
+        AND (convalidated OR pg_get_constraintdef(oid) !~ 'NOT ENFORCED') AND oid = ANY (ARRAY( -- confrelid has no index
+            SELECT objid FROM pg_catalog.pg_depend WHERE refclassid = 'pg_catalog.pg_class'::regclass AND refobjid = (SELECT oid FROM r)
+              AND refobjsubid > 0 AND classid = 'pg_catalog.pg_constraint'::regclass AND deptype = 'n'))) d

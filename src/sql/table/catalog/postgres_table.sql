@@ -9,7 +9,9 @@ SELECT c.relname::text, c.relkind IN ('v', 'm'), c.relkind NOT IN ('r', 'p', 'v'
        (SELECT concat(c.oid, '/', xmin) FROM pg_attribute WHERE attrelid = c.oid AND attnum = -1),
        -- Whether there may be partitions or heirs, triggers or rules, children, parents, and deferrable constraints.
        c.relhassubclass, c.relhastriggers OR c.relhasrules,
-       EXISTS (SELECT FROM pg_constraint WHERE confrelid = c.oid),
+       EXISTS (SELECT FROM pg_constraint WHERE confrelid = c.oid AND oid = ANY (ARRAY( -- confrelid has no index
+           SELECT objid FROM pg_catalog.pg_depend WHERE refclassid = 'pg_catalog.pg_class'::regclass AND refobjid = c.oid
+             AND refobjsubid > 0 AND classid = 'pg_catalog.pg_constraint'::regclass AND deptype = 'n'))),
        EXISTS (SELECT FROM pg_constraint WHERE conrelid = c.oid AND contype = 'f'),
        EXISTS (SELECT FROM pg_constraint WHERE conrelid = c.oid AND condeferrable),
        EXISTS (SELECT FROM pg_namespace WHERE nspname = 'timescaledb_information')
