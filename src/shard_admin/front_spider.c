@@ -377,7 +377,7 @@ static void lock(struct admin_script *x, uint32_t wait_ms, uint32_t silence_ms)
 static void unlock(struct admin_script *x)
 {
     dr_sql_exec(&x->sql, "UNLOCK TABLES");
-    dr_sql_exec(&x->sql, "SET SESSION wait_timeout = DEFAULT");
+    dr_sql_exec(&x->sql, "SET SESSION wait_timeout = " DR_SQLDB_IDLE_S);
 }
 
 /* A front starts counting from the shards' counters. Those of new copies know nothing of rows that

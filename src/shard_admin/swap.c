@@ -82,7 +82,7 @@ static void release(const struct admin_script *x)
     dr_sql_rollback(&end.sql);
     if (x->sql.dialect == DR_SQL_MARIADB) {
         dr_sql_exec(&end.sql, "UNLOCK TABLES");
-        dr_sql_exec(&end.sql, "SET SESSION wait_timeout = DEFAULT");
+        dr_sql_exec(&end.sql, "SET SESSION wait_timeout = " DR_SQLDB_IDLE_S);
         dr_sql_exec(&end.sql, "DO RELEASE_LOCK('drover swap %s')", x->id->owner);
     }
     (void)admin_end(&end); /* a lost connection releases them too */

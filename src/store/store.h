@@ -311,6 +311,7 @@ struct dr_store_identity {
     uint64_t writes, schema_version;
     /* "host:port" of other members, through which the cluster can be found as well. */
     char hosts[DR_STORE_IDENTITY_BYTES];
+    char product[16], version[32]; /* of the server, as in store/tested.c: "MySQL", "9.6.0" */
 };
 
 /* What an identity says about lost writes, in a form that is cheap to keep. */

@@ -3,6 +3,7 @@
  * Surveys are in survey*.c, reading in walk.c, changing in erase.c and restore.c. */
 #include "adapters/postgres_mysql/sql_store.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "adapters/postgres_mysql/shard/shard_private.h"
@@ -65,8 +66,9 @@ static enum dr_code read_option(struct sql_store *s, struct dr_url_part option, 
                              SQL_STORE_REPLICAS_MAX)
                    : dr_url_decode(option, &s->replica[s->replica_count++].url, err);
     }
-    if (dr_url_part_is(name, "drover.searchPath")) { /* sqldb_url.c reads it */
-        return DR_OK;
+    if (dr_url_part_is(name, "drover.searchPath") || dr_url_part_is(name, "drover.sqlMode") ||
+        dr_url_part_is(name, "drover.collation")) {
+        return DR_OK; /* sqldb_url.c reads them */
     }
     if (dr_url_part_is(name, "drover.ignoreStandby")) {
         return s->ignored_count == SQL_STORE_REPLICAS_MAX
@@ -153,12 +155,27 @@ static struct dr_sqldb *connection(void *impl)
     return ((struct sql_store *)impl)->db;
 }
 
+static void name_server(const struct dr_sqldb_info *info, struct dr_store_identity *out)
+{
+    const unsigned v = info->version;
+    if (info->dialect == DR_SQL_POSTGRES) {
+        dr_copy_text(out->product, sizeof out->product, "PostgreSQL");
+        (void)snprintf(out->version, sizeof out->version, "%u.%u", v / 10000, v % 10000);
+        return;
+    }
+    dr_copy_text(out->product, sizeof out->product, info->is_mysql ? "MySQL" : "MariaDB");
+    (void)snprintf(out->version, sizeof out->version, "%u.%u.%u", v / 10000, v / 100 % 100,
+                   v % 100);
+}
+
 static enum dr_code identify(void *impl, const char *node, struct dr_store_identity *out,
                              struct dr_err *err)
 {
     struct sql_store *s = impl;
     DR_TRY(node == nullptr ? DR_OK : sql_store_find_node(node, err));
-    return dr_identity_read_sql(s->db, out, err);
+    DR_TRY(dr_identity_read_sql(s->db, out, err));
+    name_server(s->info, out);
+    return DR_OK;
 }
 
 static enum dr_code measure(void *impl, struct dr_table_size *size, struct dr_err *err)

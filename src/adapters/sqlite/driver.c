@@ -88,25 +88,9 @@ static enum dr_code read_rows(struct sqlite_node *n, sqlite3_stmt *st, dr_sqldb_
     }
 }
 
-/* A user may give a comment as the undo of a change. */
-static bool is_empty(const char *sql)
-{
-    struct dr_sql_token t = {sql, 0};
-    do {
-        t = dr_sql_scan_after(DR_SQL_SQLITE, t);
-    } while (dr_sql_token_is(t, ";"));
-    return t.len == 0;
-}
-
-static enum dr_code run_prepared(struct sqlite_node *n, sqlite3_stmt *st, const char *sql,
-                                 const struct dr_value *param, uint32_t param_count,
+static enum dr_code run_prepared(struct sqlite_node *n, sqlite3_stmt *st, const struct dr_value *param, uint32_t param_count,
                                  dr_sqldb_row_fn row, void *arg, struct dr_err *err)
 {
-    const char *tail = sql + strlen(sqlite3_sql(st));
-    if (!is_empty(tail)) {
-        return dr_fail(err, DR_INPUT, "the statement is followed by another statement: \"%.60s\"",
-                       tail);
-    }
     if ((uint32_t)sqlite3_bind_parameter_count(st) > param_count) { /* SQLite would take NULL */
         return dr_fail(err, DR_INPUT, "the statement has a parameter; write its value instead");
     }
@@ -122,8 +106,8 @@ static enum dr_code run_statement(struct sqlite_node *n, const char *sql,
     sqlite3_stmt *st = nullptr;
     bool is_cached = param_count > 0 && strlen(sql) <= CACHED_SQL_BYTES_MAX;
     DR_TRY(is_cached ? sqlite_prepare(n, sql, &st, err)
-                     : dr_sqlite_prepare(&n->sql, sql, &st, err));
-    const enum dr_code rc = run_prepared(n, st, sql, param, param_count, row, arg, err);
+                     : sqlite_prepare_once(n, sql, &st, err));
+    const enum dr_code rc = run_prepared(n, st, param, param_count, row, arg, err);
     if (is_cached) {
         sqlite_done(st);
     } else {
@@ -139,7 +123,7 @@ static enum dr_code run_on_node(void *impl, const char *sql, const struct dr_val
     struct sqlite_node *n = impl;
     *affected = 0;
     DR_TRY(sqlite_node_connect(n, err));
-    if (is_empty(sql)) {
+    if (sqlite_is_empty(sql)) { /* a user may give a comment as the undo of a change */
         return DR_OK;
     }
     if (strcmp(sql, "START TRANSACTION") == 0) {

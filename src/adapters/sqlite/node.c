@@ -16,8 +16,7 @@
 static enum dr_code set_up(struct sqlite_node *n, struct dr_err *err)
 {
     int64_t is_utf8 = 0;
-    /* A misspelt name in double quotes must be an error, not a text that may match every row. */
-    (void)sqlite3_db_config(n->sql.db, SQLITE_DBCONFIG_DQS_DML, 0, nullptr);
+    (void)sqlite3_db_config(n->sql.db, SQLITE_DBCONFIG_DQS_DML, 1, nullptr); /* see quotes.c */
     DR_TRY(dr_sqlite_exec(&n->sql, "PRAGMA foreign_keys=OFF; PRAGMA synchronous=FULL;", err));
     DR_TRY(sqlite_add_zone_functions(&n->sql, err));
     DR_TRY(
@@ -222,7 +221,7 @@ enum dr_code sqlite_prepare(struct sqlite_node *n, const char *text, sqlite3_stm
         oldest = s->used_at < oldest->used_at ? s : oldest;
     }
     sqlite3_stmt *st = nullptr;
-    DR_TRY(dr_sqlite_prepare(&n->sql, text, &st, err));
+    DR_TRY(sqlite_prepare_once(n, text, &st, err));
     (void)sqlite3_finalize(oldest->st);
     dr_free(oldest->text);
     *oldest = (struct sqlite_cached){.text = dr_strdup(text), .st = st, .used_at = ++n->clock};

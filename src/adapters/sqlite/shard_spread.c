@@ -142,9 +142,9 @@ static enum dr_code begin_batch(struct batch *b, struct dr_err *err)
 static enum dr_code prepare(struct sqlite_node *n, struct dr_str *text, sqlite3_stmt **out,
                             struct dr_err *err)
 {
-    int got = sqlite3_prepare_v2(n->sql.db, text->data, -1, out, nullptr);
+    const enum dr_code rc = sqlite_prepare_once(n, text->data, out, err);
     dr_str_fini(text);
-    return got == SQLITE_OK ? DR_OK : dr_sqlite_fail(&n->sql, got, "writing to a new shard", err);
+    return rc;
 }
 
 static enum dr_code prepare_target(const struct batch *b, struct sqlite_node *n, const char *name,

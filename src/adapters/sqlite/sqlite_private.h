@@ -137,6 +137,10 @@ enum dr_code sqlite_node_open(struct sqlite_node *n, struct dr_err *err);
 enum dr_code sqlite_node_connect(struct sqlite_node *n, struct dr_err *err);
 /* Connects again if another file has taken the node's path. Not inside a transaction. */
 enum dr_code sqlite_node_follow_path(struct sqlite_node *n, struct dr_err *err);
+/* quotes.c: a statement for the caller to finalize. DR_INPUT if a second one follows it. */
+enum dr_code sqlite_prepare_once(struct sqlite_node *n, const char *text, sqlite3_stmt **out,
+                                 struct dr_err *err);
+bool sqlite_is_empty(const char *text); /* it has only comments and semicolons */
 /* A cached statement, reset and without bindings; give it back with sqlite_done(). */
 enum dr_code sqlite_prepare(struct sqlite_node *n, const char *text, sqlite3_stmt **out,
                             struct dr_err *err);

@@ -172,6 +172,26 @@ enum dr_code dr_sql_leave_zone(struct dr_sql_script *x, const char *zone)
     return dr_sql_exec(x, "%s", dr_sql_zone_setting(x, zone).leave);
 }
 
+const char *dr_sql_login_zone(const struct dr_sql_script *x)
+{
+    return x->info->zone[0] != '\0' ? x->info->zone : x->syntax->utc;
+}
+
+const char *dr_sql_login_mode(struct dr_sql_script *x)
+{
+    const char *mode = "ANSI_QUOTES";
+    const struct dr_sql_token start = {x->info->sql_mode, 0};
+    for (struct dr_sql_token t = dr_sql_token_after(start); t.len > 0; t = dr_sql_token_after(t)) {
+        if (dr_sql_token_is(t, "strict_trans_tables strict_all_tables no_zero_date no_zero_in_date "
+                               "allow_invalid_dates error_for_division_by_zero "
+                               "no_unsigned_subtraction simultaneous_assignment "
+                               "time_round_fractional time_truncate_fractional")) {
+            mode = dr_sql_format(x, "%s,%.*s", mode, (int)t.len, t.at);
+        }
+    }
+    return mode;
+}
+
 /* PostgreSQL: the count makes the server finish the selection before it changes the settings. That
  * covers values inside arrays, ranges and records too. Parameters can be read in any zone. */
 static void print_as_archived(struct dr_str *sql, const char *zone)

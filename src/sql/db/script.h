@@ -132,6 +132,11 @@ struct dr_sqldb_setting dr_sql_zone_setting(struct dr_sql_script *x, const char 
 enum dr_code dr_sql_enter_zone(struct dr_sql_script *x, const char *zone);
 enum dr_code dr_sql_leave_zone(struct dr_sql_script *x, const char *zone);
 
+/* The zone in which the login's sessions begin, and the parts of MariaDB's sql_mode there that
+ * decide which values are computed and stored, with ANSI_QUOTES. Both are safe between quotes. */
+const char *dr_sql_login_zone(const struct dr_sql_script *x);
+const char *dr_sql_login_mode(struct dr_sql_script *x);
+
 /* ---- values of a row ---- */
 
 /* Also reads the leading digits of a text, because counts may arrive as NUMERIC. */

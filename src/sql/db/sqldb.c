@@ -585,7 +585,8 @@ enum dr_code dr_sqldb_pin(struct dr_sqldb *db, struct dr_err *err)
     DR_TRY(dr_sqldb_begin(db, err));
     db->tx = TX_NONE;
     db->is_pinned = true;
-    return DR_OK;
+    /* It locks no row, and idles while the work pauses. */
+    return sqldb_run_plain(db, "SET LOCAL idle_in_transaction_session_timeout = 0", err);
 }
 
 void dr_sqldb_unpin(struct dr_sqldb *db)

@@ -20,6 +20,9 @@
 
 struct dr_sqldb; /* opaque */
 constexpr size_t DR_SQLDB_ZONE_BYTES = 72;
+constexpr size_t DR_SQLDB_MODE_BYTES = 640;
+constexpr size_t DR_SQLDB_COLLATION_BYTES = 72;
+#define DR_SQLDB_IDLE_S "28800" /* MariaDB: the wait_timeout of a session */
 
 /* What a session knows of its server. */
 struct dr_sqldb_info {
@@ -34,6 +37,8 @@ struct dr_sqldb_info {
     bool is_pooled;
     char zone[DR_SQLDB_ZONE_BYTES];   /* in which this login's sessions begin; "" for UTC */
     char styles[DR_SQL_STYLES_BYTES]; /* with which they begin, as dr_sql_styles_choose has them */
+    char sql_mode[DR_SQLDB_MODE_BYTES]; /* MariaDB: with which they begin */
+    char collation[DR_SQLDB_COLLATION_BYTES]; /* MariaDB: theirs, and also this session's */
     int64_t lower_case_table_names;   /* MariaDB: that variable of the server */
     uint64_t packet_bytes;            /* MariaDB: the session's max_allowed_packet; else 0 */
 };
@@ -56,6 +61,9 @@ const struct dr_sqldb_info *dr_sqldb_info(const struct dr_sqldb *db);
 /* The server's product as archives name it: the dialect's name, or "mysql" for Oracle's. */
 const char *dr_sqldb_engine(const struct dr_sqldb *db);
 bool dr_sqldb_is_utc(const char *zone);
+const char *dr_sqldb_own_mode(const struct dr_sqldb_info *info); /* MariaDB: this session's */
+/* MariaDB: replaces a collation by the one of utf8mb4 that compares most like it. */
+void dr_sqldb_widen_collation(char name[DR_SQLDB_COLLATION_BYTES]);
 
 /* Parameters are ? in both dialects (outside of quotes and comments). Values: NULL, INT, REAL,
  * TEXT, BLOB. A column type may decide how PostgreSQL reads a TEXT parameter: write ?::bigint

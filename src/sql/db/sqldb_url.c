@@ -382,6 +382,17 @@ static bool is_harmless_to_skip(const char *name)
     return true;
 }
 
+static enum dr_code set_names(const struct reader *r, char **field, const char *value)
+{
+    for (const char *at = value; *at != '\0'; at++) {
+        if (!isalnum((unsigned char)*at) && *at != '_' && *at != ',') {
+            return fail_option(r, "may have only letters, digits, underscores and commas");
+        }
+    }
+    set_text(field, value);
+    return DR_OK;
+}
+
 static enum dr_code set_option(struct reader *r, const char *name, char *value)
 {
     for (size_t i = 0; i < sizeof rules / sizeof rules[0]; i++) {
@@ -391,6 +402,12 @@ static enum dr_code set_option(struct reader *r, const char *name, char *value)
     }
     if (strcmp(name, "drover.searchPath") == 0) {
         return replace_path(r, value);
+    }
+    if (strcmp(name, "drover.sqlMode") == 0) {
+        return set_names(r, &r->u->sql_mode, value);
+    }
+    if (strcmp(name, "drover.collation") == 0) {
+        return set_names(r, &r->u->collation, value);
     }
     if (dr_starts_with(name, "drover.") || (r->is_jdbc && is_harmless_to_skip(name))) {
         return DR_OK;
@@ -551,7 +568,7 @@ enum dr_code dr_sqldb_url_parse(const char *text, struct dr_sqldb_url *out, stru
 void dr_sqldb_url_fini(struct dr_sqldb_url *u)
 {
     char *part[] = {u->user,    u->password,    u->password_env, u->host,   u->database,
-                    u->socket,  u->schema,      u->search_path,  u->tls_ca, u->tls_cert,
+                    u->socket,  u->schema,      u->search_path, u->sql_mode, u->collation, u->tls_ca, u->tls_cert,
                     u->tls_key, u->client_file, u->client_group};
     for (size_t i = 0; i < sizeof part / sizeof part[0]; i++) {
         dr_text_wipe(part[i]);

@@ -25,6 +25,7 @@ struct dr_sqldb_url {
     char *socket;      /* MariaDB: the file; PostgreSQL: the option host=, usually a folder */
     char *schema;      /* PostgreSQL: the first one that the URL names */
     char *search_path; /* for SET, with quoted names */
+    char *sql_mode, *collation; /* MariaDB: in the place of the login's; safe between quotes */
     char *tls_ca, *tls_cert, *tls_key;
     char *client_file, *client_group; /* MariaDB: an option file; PostgreSQL: only the service */
     struct dr_str libpq;              /* other options: a name, a NUL, its value, a NUL */

@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "sql/db/script.h"
+#include "base/words.h"
 
 struct first_value {
     struct dr_arena *a;
@@ -94,4 +95,25 @@ bool dr_sql_is(const struct dr_value *v, const char *text)
 {
     return (v->type == DR_V_TEXT || v->type == DR_V_BLOB) && v->len == strlen(text) &&
            strncasecmp(v->data, text, v->len) == 0;
+}
+
+/* Strict, so that restored values are never truncated. Zero and invalid dates are allowed, because
+ * tables may hold them. Backslashes in strings stay escapes, as the users' own filters expect. */
+#define OWN_MODE                                                                                   \
+    "ANSI_QUOTES,NO_AUTO_VALUE_ON_ZERO,STRICT_ALL_TABLES,ALLOW_INVALID_DATES,"                     \
+    "NO_ENGINE_SUBSTITUTION"
+
+const char *dr_sqldb_own_mode(const struct dr_sqldb_info *info)
+{
+    const bool may_be_negative = strstr(info->sql_mode, "NO_UNSIGNED_SUBTRACTION") != nullptr;
+    return may_be_negative ? OWN_MODE ",NO_UNSIGNED_SUBTRACTION" : OWN_MODE;
+}
+
+void dr_sqldb_widen_collation(char name[DR_SQLDB_COLLATION_BYTES])
+{
+    const char *rest = strchr(name, '_');
+    const bool has_twin = rest != nullptr && dr_starts_with(name, "utf8") &&
+                          strstr(rest, "mysql500") == nullptr && strstr(rest, "tolower") == nullptr;
+    DR_AUTO(free) char *wide = dr_asprintf("utf8mb4%s", has_twin ? rest : "_general_ci");
+    dr_copy_text(name, DR_SQLDB_COLLATION_BYTES, wide);
 }

@@ -15,6 +15,7 @@ const struct dr_sql_style dr_sql_styles[DR_SQL_STYLE_COUNT] = {
     {"extra_float_digits", "3", "[1-3]"},
     {"bytea_output", "hex", "hex"},
     {"lc_monetary", "C", "@(C|C.*|POSIX|en_US*|English_United States*)"},
+    {"array_nulls", "on", "on"},
 };
 
 /* It goes into statements between quotes. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The styles in which PostgreSQL writes and reads dates, intervals, floats, bytes and money. A
- * session of drover has those that its archive needs. A user's expression must mean what it means
+/* The styles in which PostgreSQL writes and reads dates, intervals, floats, bytes, money and
+ * arrays. A session of drover has those that its archive needs. A user's expression must mean what it means
  * to other clients, so it is evaluated with the login's own. They follow the name of its time zone:
  *
  *     Europe/Berlin;DateStyle=German, DMY;extra_float_digits=0
@@ -12,7 +12,7 @@
 #include "base/str.h"
 #include "data/value.h"
 
-constexpr int DR_SQL_STYLE_COUNT = 5;
+constexpr int DR_SQL_STYLE_COUNT = 6;
 constexpr size_t DR_SQL_STYLES_BYTES = 256;
 
 struct dr_sql_style {

@@ -1,42 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Opens and closes connections to MariaDB and MySQL, and sets up their sessions. */
-#include <assert.h>
+/* Opens and closes connections to MariaDB and MySQL. */
 #include <errno.h>
 #include <mysqld_error.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
 
 #include "base/words.h"
 #include "sql/mariadb/mariadb_private.h"
-
-/* Strict, so that restored values are never truncated. Zero and invalid dates are allowed, because
- * tables may hold them. Backslashes in strings stay escapes, as the users' own filters expect.
- * MySQL's LEAST returns a decimal here, which the variables reject. A time limit would end the same
- * statement on every try; the URL's read_timeout applies instead. A difference of unsigned
- * numbers may be negative if it may be for other clients. */
-static const char session_setup[] =
-    "SET SESSION sql_mode = CONCAT('ANSI_QUOTES,NO_AUTO_VALUE_ON_ZERO,STRICT_ALL_TABLES,"
-    "ALLOW_INVALID_DATES,NO_ENGINE_SUBSTITUTION', IF(FIND_IN_SET('NO_UNSIGNED_SUBTRACTION', "
-    "@@global.sql_mode), ',NO_UNSIGNED_SUBTRACTION', '')), "
-    "time_zone = '+00:00', autocommit = 1, "
-    "sql_safe_updates = 0, unique_checks = 1, foreign_key_checks = 1, "
-    "sql_big_selects = 1, sql_select_limit = 18446744073709551615, sql_auto_is_null = 0, "
-    "completion_type = 0, "
-    "innodb_lock_wait_timeout = CAST(LEAST(@@innodb_lock_wait_timeout, %u) AS UNSIGNED), "
-    "lock_wait_timeout = CAST(LEAST(@@lock_wait_timeout, %u) AS UNSIGNED), "
-    "%s = 'READ-COMMITTED' %s";
-
-/* From 1,000 values on, MariaDB would make a join of a list, and no longer see an index's ranges.
- */
-static const char mariadb_setup[] = ", max_statement_time = 0"
-                                    " /*M!100318 , in_predicate_conversion_threshold = 0 */";
-
-/* MySQL 8 would report a table's size and AUTO_INCREMENT as they were up to a day ago. */
-static const char mysql_setup[] = "/*!50708 , max_execution_time = 0 */"
-                                  "/*!80003 , information_schema_stats_expiry = 0 */";
-
-enum { MARIADB_RENAMES_ISOLATION = 110101, MYSQL_RENAMES_ISOLATION = 50720 };
 
 static bool verify_authority_and_name(MYSQL *mysql, bool is_on)
 {
@@ -164,77 +134,6 @@ static enum dr_code log_in(struct mariadb_link_conn *c, struct dr_sqldb_url *u, 
     return DR_OK;
 }
 
-struct server_facts {
-    bool logs_statements;
-    struct dr_sqldb_info *info;
-};
-
-static enum dr_code note_facts(void *arg, const struct dr_value *value, uint32_t count,
-                               struct dr_err *err)
-{
-    struct server_facts *facts = arg;
-    assert(count == 5);
-    facts->logs_statements = value[0].type == DR_V_INT && value[0].i != 0;
-    facts->info->is_read_only = value[1].type == DR_V_INT && value[1].i != 0;
-    (void)snprintf(facts->info->zone, sizeof facts->info->zone, "%.*s", (int)value[2].len,
-                   (const char *)value[2].data);
-    facts->info->lower_case_table_names = value[3].i;
-    facts->info->packet_bytes = (uint64_t)value[4].i;
-    return DR_OK;
-}
-
-/* InnoDB cannot log statements at READ COMMITTED. If this user may not choose ROW, reading still
- * works, and plans are refused with the reason. */
-static enum dr_code log_rows(struct mariadb_link_conn *c, struct dr_err *err)
-{
-    uint64_t affected = 0;
-    const enum dr_code rc = mariadb_link_run_text(c, "SET SESSION binlog_format = 'ROW'", &affected,
-                                                  nullptr, nullptr, err);
-    if (rc == DR_DENIED) {
-        dr_err_clear(err);
-        return DR_OK;
-    }
-    return rc;
-}
-
-static enum dr_code set_session(struct mariadb_link_conn *c, const struct dr_sqldb_url *u,
-                                struct dr_sqldb_info *info, struct dr_err *err)
-{
-    char sql[sizeof session_setup + sizeof mariadb_setup + sizeof mysql_setup + 64];
-    uint64_t affected = 0;
-    struct server_facts facts = {.info = info};
-    uint32_t lock_s = dr_sqldb_url_lock_s(u);
-    const bool is_renamed =
-        info->version >= (info->is_mysql ? MYSQL_RENAMES_ISOLATION : MARIADB_RENAMES_ISOLATION);
-    enum dr_code rc = DR_IO;
-    /* A proxy may announce any version. An unknown variable gives DR_IO. */
-    for (int i = 0; rc == DR_IO && i < 2; i++) {
-        (void)snprintf(sql, sizeof sql, session_setup, lock_s, lock_s,
-                       is_renamed == (i == 0) ? "transaction_isolation" : "tx_isolation",
-                       info->is_mysql ? mysql_setup : mariadb_setup);
-        struct dr_err second = {};
-        rc = mariadb_link_run_text(c, sql, &affected, nullptr, nullptr, i == 0 ? err : &second);
-    }
-    if (rc == DR_OK) {
-        dr_err_clear(err);
-        rc = mariadb_link_run_text(
-            c,
-            "SELECT @@log_bin AND @@binlog_format = 'STATEMENT', "
-            "@@global.read_only OR @@innodb_read_only, "
-            "IF(@@global.time_zone = 'SYSTEM' AND @@system_time_zone = 'UTC', '+00:00', "
-            "@@global.time_zone), @@lower_case_table_names, @@max_allowed_packet",
-            &affected, note_facts, &facts, err);
-    }
-    c->packet_bytes = info->packet_bytes;
-    if (rc == DR_OK && facts.logs_statements) {
-        rc = log_rows(c, err);
-    }
-    if (rc != DR_OK) {
-        dr_wrap(err, "prepare the session");
-    }
-    return rc;
-}
-
 static void close_conn(void *impl)
 {
     DR_AUTO(free) struct mariadb_link_conn *c = impl;
@@ -259,7 +158,7 @@ static enum dr_code open_conn(const char *url, void **impl, struct dr_sqldb_info
     if (rc == DR_OK) {
         info->is_mysql = mariadb_connection(c->mysql) == 0;
         info->version = (uint32_t)mysql_get_server_version(c->mysql);
-        rc = set_session(c, &u, info, err);
+        rc = mariadb_link_set_session(c, &u, info, err);
     }
     if (rc != DR_OK) {
         close_conn(c);

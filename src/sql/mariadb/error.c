@@ -151,9 +151,10 @@ static enum dr_code code_of(unsigned number, const char *state, const char *text
                                               strstr(text, "Hostname verification") != nullptr)) {
         return DR_DENIED; /* retrying does not help */
     }
-    if (is_loss(number)) {
-        return DR_UNREACHABLE;
+    if (number == CR_MALFORMED_PACKET && strstr(text, "field type") != nullptr) {
+        return DR_UNSUPPORTED; /* the server has a type that the library does not know */
     }
+    if (is_loss(number)) { return DR_UNREACHABLE; }
     /* 1290 names whichever server option forbids the statement. */
     if (number == 1290) {
         return strcasestr(text, "read-only") != nullptr || strcasestr(text, "read_only") != nullptr

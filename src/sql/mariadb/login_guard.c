@@ -47,6 +47,11 @@ static int authenticate(enum method method, MYSQL_PLUGIN_VIO *vio, MYSQL *mysql)
         guard->lacks_tls = true;
         return CR_ERROR;
     }
+    if (!offers_tls) {
+        /* Otherwise the SHA-2 plugins take the link for encrypted. They would send the password
+         * without RSA, which the server rejects. */
+        mysql->options.use_ssl = 0;
+    }
     if (method == NATIVE || guard->may_send_password || (offers_tls && guard->verifies_tls)) {
         return originals[method](vio, mysql);
     }
@@ -128,7 +133,7 @@ bool mariadb_link_connect_guarded(MYSQL *mysql, const struct dr_sqldb_url *u,
         .may_send_password = !is_tcp || u->allows_cleartext || password[0] == '\0' ||
                              dr_sqldb_hosts_are_local(u->host),
     };
-    if (out->needs_tls || !out->may_send_password) {
+    if (is_tcp) {
         (void)pthread_once(&once, wrap_plugins);
         guard = out;
     }

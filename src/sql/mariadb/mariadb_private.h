@@ -48,6 +48,11 @@ DR_MUST enum dr_code mariadb_link_fill_url(struct dr_sqldb_url *u, struct dr_str
 DR_MUST enum dr_code mariadb_link_complete(const char *url, struct dr_str *options,
                                            struct dr_err *err);
 
+/* session.c: notes the login's settings in `info`, and makes drover's own. */
+DR_MUST enum dr_code mariadb_link_set_session(struct mariadb_link_conn *c,
+                                              const struct dr_sqldb_url *u,
+                                              struct dr_sqldb_info *info, struct dr_err *err);
+
 /* run.c */
 DR_MUST enum dr_code mariadb_link_run(void *impl, const char *sql, const struct dr_value *param,
                                       uint32_t param_count, uint64_t *affected, dr_sqldb_row_fn row,

@@ -3,24 +3,29 @@
 #include <assert.h>
 #include <poll.h>
 #include <stdio.h>
+#include <inttypes.h>
 
 #include "sql/db/probe.h"
 #include "sql/postgres/postgres_private.h"
 
-constexpr int VERSION_JIT = 110000;
 constexpr int VERSION_CHECKS_CLIENT = 140000;
 constexpr int IDLE_READS_MAX = 8;
 
-/* A role's statement_timeout would end the same statement on every try; the URL's read_timeout is
- * the limit instead. */
-static const char *const settings[][2] = {
-    {"TimeZone", "UTC"},
-    {"xmloption", "content"},
-    {"standard_conforming_strings", "on"},
-    {"array_nulls", "on"},
-    {"default_transaction_isolation", "read committed"},
-    {"statement_timeout", "0"},
-    {"client_min_messages", "error"},
+/* The manual's page "Session settings" has the reason for each, and a test compares that page with
+ * the server. */
+static const struct {
+    const char *name, *value;
+    int first_version;
+} settings[] = {
+    {"TimeZone", "UTC", 0},
+    {"xmloption", "content", 0},
+    {"standard_conforming_strings", "on", 0},
+    {"default_transaction_isolation", "read committed", 0},
+    {"client_min_messages", "error", 0},
+    {"jit", "off", 110000},
+    {"statement_timeout", "0", 0},
+    {"idle_session_timeout", "0", 140000},
+    {"transaction_timeout", "0", 170000},
 };
 
 struct greeting {
@@ -33,9 +38,10 @@ static enum dr_code note_greeting(void *arg, const struct dr_value *value, uint3
                                   struct dr_err *err)
 {
     const struct greeting *g = arg;
-    assert(count == 1 + DR_SQL_STYLE_COUNT);
+    assert(count == 2 + DR_SQL_STYLE_COUNT);
     g->conn->is_pooled |= value[0].i != PQbackendPID(g->conn->pq);
-    dr_sql_styles_choose(value + 1, g->info->styles);
+    g->conn->limits_idling = value[1].i > 0 && value[1].i < g->conn->read_ms;
+    dr_sql_styles_choose(value + 2, g->info->styles);
     return DR_OK;
 }
 
@@ -44,7 +50,8 @@ static enum dr_code greet(struct pg_conn *c, struct dr_sqldb_info *info, struct 
 {
     DR_AUTO(str) struct dr_str sql = {};
     uint64_t affected = 0;
-    dr_str_add(&sql, "SELECT pg_catalog.pg_backend_pid()");
+    dr_str_add(&sql, "SELECT pg_catalog.pg_backend_pid(), (1000 * extract(epoch FROM pg_catalog."
+                     "current_setting('idle_in_transaction_session_timeout')::interval))::bigint");
     for (size_t i = 0; i < DR_SQL_STYLE_COUNT; i++) {
         dr_str_addf(&sql, ", pg_catalog.current_setting('%s')", dr_sql_styles[i].name);
     }
@@ -91,15 +98,19 @@ static enum dr_code make_settings(struct pg_conn *c, struct dr_err *err)
     char lock_time[16];
     struct dr_str sql = {};
     for (size_t i = 0; i < sizeof settings / sizeof settings[0]; i++) {
-        add_setting(c, settings[i][0], settings[i][1], &sql);
+        if (PQserverVersion(c->pq) >= settings[i].first_version) {
+            add_setting(c, settings[i].name, settings[i].value, &sql);
+        }
     }
     for (size_t i = 0; i < DR_SQL_STYLE_COUNT; i++) {
         add_setting(c, dr_sql_styles[i].name, dr_sql_styles[i].exact, &sql);
     }
     (void)snprintf(lock_time, sizeof lock_time, "%us", c->lock_s);
     add_setting(c, "lock_timeout", lock_time, &sql);
-    if (PQserverVersion(c->pq) >= VERSION_JIT) {
-        add_setting(c, "jit", "off", &sql); /* compiling takes longer than a batch */
+    if (c->limits_idling) {
+        char idle_time[32];
+        (void)snprintf(idle_time, sizeof idle_time, "%" PRId64, c->read_ms);
+        add_setting(c, "idle_in_transaction_session_timeout", idle_time, &sql);
     }
     if (c->checks_client) {
         add_setting(c, "client_connection_check_interval", "5s", &sql);

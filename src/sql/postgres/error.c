@@ -49,6 +49,7 @@ static const struct {
     {"53200", DR_NOMEM},       /* memory */
     {"57P", DR_UNREACHABLE},   /* shutting down, starting, terminated */
     {"25P03", DR_UNREACHABLE}, /* idle in a transaction for too long: terminated */
+    {"25P04", DR_UNREACHABLE}, /* a transaction took too long: terminated */
     {"08", DR_UNREACHABLE},    /* connection */
     {"0A", DR_UNSUPPORTED},    /* feature */
     {"XX001", DR_CORRUPT},     /* data */

@@ -51,7 +51,12 @@ static void list_variables(struct dr_sql_script *x, const struct dr_str *login,
             variable[count++] = login->data + at;
         }
     }
-    variable[0] = dr_sql_format(x, "%s%s", options, settings);
+    constexpr uint32_t LIMITS_SESSIONS = 140000;
+    constexpr uint32_t LIMITS_TRANSACTIONS = 170000;
+    const uint32_t version = x->info->version;
+    variable[0] = dr_sql_format(x, "%s%s%s%s", options, settings,
+                                version >= LIMITS_SESSIONS ? " -c idle_session_timeout=0" : "",
+                                version >= LIMITS_TRANSACTIONS ? " -c transaction_timeout=0" : "");
     variable[count] = nullptr;
 }
 

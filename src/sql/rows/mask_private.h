@@ -114,7 +114,7 @@ enum sql_update_state {
     SQL_WAS_EQUAL,
     SQL_UPDATE_STATES
 };
-enum { SQL_SESSION_SERVER, SQL_SESSION_TRANSACTION, SQL_SESSION_MODE };
+enum { SQL_SESSION_SERVER, SQL_SESSION_TRANSACTION };
 
 /* ---- mask_update.c ---- */
 

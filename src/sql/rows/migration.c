@@ -321,19 +321,17 @@ static bool has_zone(const struct dr_sql_column *c)
 
 static const char *advise_zone(struct sql_run *r)
 {
-    static const struct {
-        const char *query, *change;
-    } zones[] = {
-        [DR_SQL_POSTGRES] = {"SELECT reset_val FROM pg_settings WHERE name = 'TimeZone'",
-                             "give drover's login that zone with ALTER ROLE ... SET timezone"},
-        [DR_SQL_MARIADB] = {"SELECT IF(@@global.time_zone = 'SYSTEM', CONCAT('SYSTEM (', "
-                            "@@system_time_zone, ')'), @@global.time_zone)",
-                            "set the server's global time_zone to that"}};
-    const char *zone = sql_rows_ask(r, zones[r->x.dialect].query, SQL_TEXTS(nullptr));
+    const char *zone = dr_sql_login_zone(&r->x);
+    if (!r->x.is_pg && strcmp(zone, "SYSTEM") == 0) {
+        zone = dr_or_empty(sql_rows_ask(r, "SELECT CONCAT('SYSTEM (', @@system_time_zone, ')')",
+                                        SQL_TEXTS(nullptr)));
+    }
+    const char *change = r->x.is_pg ? "give drover's login that zone with ALTER ROLE ... SET timezone"
+                                    : "set the server's global time_zone to that";
     return dr_sql_format(&r->x,
                          "is converted in the time zone %s; if the migration ran in another, "
                          "first %s",
-                         zone != nullptr ? zone : "of the server", zones[r->x.dialect].change);
+                         zone, change);
 }
 
 void sql_rows_study_pair(struct sql_run *r, const struct sql_target *t, struct sql_pair *p)

@@ -21,9 +21,9 @@ static void prepare_statement(struct dr_sql_script *x, bool has_rows)
     struct sql_run *r = (struct sql_run *)x;
     if (!has_rows && x->dialect == DR_SQL_MARIADB &&
         (r->is_lenient || r->checks_itself || r->is_local)) {
-        x->setting.enter = dr_sql_format(x, "SET %s foreign_key_checks = %d, time_zone = %s",
+        x->setting.enter = dr_sql_format(x, "SET %s foreign_key_checks = %d, time_zone = '%s'",
                                          r->is_lenient ? LENIENT : "", !r->checks_itself,
-                                         r->is_local ? "@@global.time_zone" : "'+00:00'");
+                                         r->is_local ? dr_sql_login_zone(x) : x->syntax->utc);
         x->setting.leave = r->is_lenient ? "SET sql_mode = @drover_mode, " USUAL : "SET " USUAL;
     }
     r->param_bytes = 0;

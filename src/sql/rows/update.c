@@ -39,7 +39,6 @@ struct updating {
     const char *old_reads;     /* the select list for those */
     const char *new_reads;     /* the select list for the key and the new values */
     const char *key_names;     /* for ORDER BY */
-    const char *sql_mode;      /* MariaDB's, for the UPDATE */
     const char *key_range;     /* a condition for exactly its rows, or NULL */
     struct dr_sql_condition restorable; /* what each row must meet, or nothing */
     json_t *witnesses;                  /* their names (update.h), or NULL */
@@ -181,23 +180,7 @@ static json_t *describe_rows(struct updating *w, const struct dr_sql_table *t)
     return entry;
 }
 
-/* The parts of the server's sql_mode that decide which value is stored. */
-static const char *choose_mode(struct dr_sql_script *x, const char *global)
-{
-    const char *mode = "ANSI_QUOTES";
-    const struct dr_sql_token start = {global, 0};
-    for (struct dr_sql_token t = dr_sql_token_after(start); t.len > 0; t = dr_sql_token_after(t)) {
-        if (dr_sql_token_is(t, "strict_trans_tables strict_all_tables no_zero_date no_zero_in_date "
-                               "allow_invalid_dates error_for_division_by_zero "
-                               "no_unsigned_subtraction simultaneous_assignment "
-                               "time_round_fractional time_truncate_fractional")) {
-            mode = dr_sql_format(x, "%s,%.*s", mode, (int)t.len, t.at);
-        }
-    }
-    return mode;
-}
-
-/* Sets the schema of range->updated, and in `w` the shape, the select lists and sql_mode. The
+/* Sets the schema of range->updated, and in `w` the shape and the select lists. The
  * schema names the server's run and the transaction, for update_outcome.c. */
 static enum dr_code describe_batch(struct updating *w, struct dr_err *err)
 {
@@ -210,7 +193,6 @@ static enum dr_code describe_batch(struct updating *w, struct dr_err *err)
     DR_TRY(dr_sql_shape_parse(entry, w->x.arena, &w->shape, err));
 
     const struct dr_sql_rows session = sql_update_read_session(&w->x);
-    w->sql_mode = choose_mode(&w->x, dr_sql_cell(&session, 0, SQL_SESSION_MODE));
     dr_json_put(&schema, "server", json_string(dr_sql_cell(&session, 0, SQL_SESSION_SERVER)));
     dr_json_put(&schema, "transaction",
                 json_string(dr_sql_cell(&session, 0, SQL_SESSION_TRANSACTION)));
@@ -451,7 +433,7 @@ static struct dr_sqldb_setting mariadb_setting(struct updating *w)
             x,
             "SET @drover_mode = @@sql_mode, @drover_wait = @@innodb_lock_wait_timeout, sql_mode = "
             "'%s', time_zone = '%s', innodb_lock_wait_timeout = %d",
-            w->sql_mode, zone, wait_s),
+            dr_sql_login_mode(x), zone, wait_s),
         .leave = "SET sql_mode = @drover_mode, time_zone = '+00:00', "
                  "innodb_lock_wait_timeout = @drover_wait",
     };

@@ -23,10 +23,9 @@ struct dr_sql_rows sql_update_read_session(struct dr_sql_script *x)
         [DR_SQL_POSTGRES] =
             "SELECT /*probe*/(SELECT concat(extract(epoch FROM pg_postmaster_start_time()), ' ', "
             "extract(epoch FROM stats_reset)) FROM pg_catalog.pg_stat_archiver), txid_current()"
-            "/*else '', ''*/, ''",
-        [DR_SQL_MARIADB] = "SELECT CONCAT(@@server_id, ' ', RIGHT(CAST(UUID() AS CHAR), 17)), '', "
-                           "@@global.sql_mode",
-        [DR_SQL_SQLITE] = "SELECT '', '', ''"};
+            "/*else '', ''*/",
+        [DR_SQL_MARIADB] = "SELECT CONCAT(@@server_id, ' ', RIGHT(CAST(UUID() AS CHAR), 17)), ''",
+        [DR_SQL_SQLITE] = "SELECT '', ''"};
     return dr_sql_query(x, "%s", sql[x->dialect]);
 }
 

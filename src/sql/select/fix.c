@@ -10,6 +10,7 @@
  * how a row is named, fix_rows.c reads the rows, and fix_list.c does that for a list of keys. */
 #include <string.h>
 
+#include "base/words.h"
 #include "data/decision.h"
 #include "sql/parse/facts.h"
 #include "sql/select/fix_private.h"
@@ -21,6 +22,29 @@
 
 enum scope { ALL_ROWS, FIRST_ROWS };
 
+/* MariaDB and MySQL: gives the session the login's mode. A zero date is taken as the user has
+ * written it, even where the login's own client would reject it. */
+static enum dr_code enter_login_mode(struct fixing *x, struct dr_err *err)
+{
+    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->db, nullptr, err);
+    const bool names_zero_date = strstr(dr_or_empty(x->selection->where), "0000-00-00") != nullptr;
+    if (sql.dialect != DR_SQL_MARIADB || names_zero_date) {
+        return DR_OK;
+    }
+    x->has_login_mode = true;
+    return dr_sql_exec(&sql, "SET sql_mode = '%s'", dr_sql_login_mode(&sql));
+}
+
+static enum dr_code leave_login_mode(struct fixing *x, struct dr_err *err)
+{
+    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->db, nullptr, err);
+    if (x->has_login_mode) {
+        dr_sql_exec(&sql, "SET sql_mode = '%s'", dr_sqldb_own_mode(sql.info));
+    }
+    x->has_login_mode = false;
+    return sql.rc;
+}
+
 /* Runs the expression only for the warnings that it leaves in the session. May leave a transaction
  * open. */
 static enum dr_code evaluate(struct fixing *x, const char *where, enum scope scope,
@@ -28,6 +52,7 @@ static enum dr_code evaluate(struct fixing *x, const char *where, enum scope sco
 {
     uint64_t ignored = 0;
     DR_TRY(selection_enter_zone(x->db, x->selection->zone, x->arena, err));
+    DR_TRY(enter_login_mode(x, err));
     if (scope == FIRST_ROWS) {
         dr_str_add(&x->sql, "SELECT count(drover_value) FROM (SELECT ");
         dr_sql_add_where(&x->sql, where);
@@ -45,7 +70,7 @@ static void hide_expression_from_batches(struct fixing *x)
 {
     struct selection_verdict *v = &x->verdict;
     const char *where = x->selection->where;
-    v->why = "the expression converts texts";
+    v->why = "the expression converts values";
     dr_str_clear(&v->asked_again);
     v->costly_count = 0;
     v->if_touched = nullptr;
@@ -81,13 +106,14 @@ static enum dr_code try_conversions(struct fixing *x, const char *where, bool *h
     DR_TRY(rc);
     selection_read_last_warning(&sql);
     *has_failed_out = dr_sql_number(&sql, "SELECT IFNULL(@drover_code IN (1292, 1411), 0)") != 0;
-    return sql.rc;
+    DR_TRY(sql.rc);
+    return leave_login_mode(x, err);
 }
 
 /* With `name = 0`, a SELECT matches every name that is not a number, and warns. Where the client's
  * strict DELETE or UPDATE would fail instead, so does this, with DR_INPUT. Elsewhere it requires a
- * decision, unless the other terms leave those rows out, and on MySQL it keeps the expression out
- * of drover's DELETE. Has the effects of try_conversions. */
+ * decision, unless the other terms leave those rows out, and may set verdict.needs_login_mode.
+ * Has the effects of try_conversions. */
 static enum dr_code check_conversions(struct fixing *x, struct dr_err *err)
 {
     DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->db, nullptr, err);
@@ -97,9 +123,8 @@ static enum dr_code check_conversions(struct fixing *x, struct dr_err *err)
     if (!has_failed) {
         return DR_OK;
     }
-    const bool is_strict = dr_sql_number(&sql, "SELECT @@global.sql_mode LIKE '%%STRICT%%'") > 0;
     const bool is_mysql = dr_sqldb_info(x->db)->is_mysql;
-    if (is_strict && (is_mysql || dr_mask_is_update(s->mask))) {
+    if (selection_is_strict(x->db) && (is_mysql || dr_mask_is_update(s->mask))) {
         return dr_fail(err, DR_INPUT,
                        "where: it reads a text as a number or date, which fails for some rows, so "
                        "the server would refuse the %s; put the value in quotes, as in code = '0'",
@@ -114,10 +139,8 @@ static enum dr_code check_conversions(struct fixing *x, struct dr_err *err)
     if (has_failed && s->kept == nullptr) {
         require_decision(s);
     }
-    if (is_mysql) {
-        hide_expression_from_batches(x);
-    }
-    return sql.rc;
+    x->verdict.needs_login_mode |= is_mysql || has_failed;
+    return DR_OK;
 }
 
 /* Where a query has chosen the rows, only their texts matter. Has the effects of try_conversions.
@@ -206,6 +229,9 @@ static enum dr_code judge(struct fixing *x, struct dr_err *err)
     if (x->verdict.converting != nullptr) {
         DR_TRY(check_conversions(x, err));
     }
+    if (x->verdict.needs_login_mode) {
+        hide_expression_from_batches(x);
+    }
     x->kept = (struct selection_kept){
         .db = x->db, .table = x->table, .slice = &x->slice, .arena = x->arena};
     DR_TRY(selection_kept_read(&x->kept, s, x->verdict.is_watched, err));
@@ -264,11 +290,16 @@ static enum dr_code make_slices(struct fixing *x, struct dr_err *err)
     if (s->made_slices != nullptr) {
         return copy_slices(x, err);
     }
+    if (x->verdict.needs_login_mode || x->kept.why != nullptr) {
+        DR_TRY(enter_login_mode(x, err));
+    }
     DR_TRY(selection_kept_begin(&x->kept, s, err));
     if (s->list != nullptr) {
-        return selection_fix_collect_list(x, err);
+        DR_TRY(selection_fix_collect_list(x, err));
+    } else {
+        DR_TRY(selection_fix_collect(x, s->where, err));
     }
-    return selection_fix_collect(x, s->where, err);
+    return leave_login_mode(x, err);
 }
 
 /* A hash of the whole row names all rows that are identical. DR_REFUSED if the slices therefore

@@ -26,6 +26,7 @@ struct fixing {
     struct selection_kept kept;
     struct selection_ranking ranking; /* without a table unless the newest rows are kept */
 
+    bool has_login_mode;     /* the session has it now */
     bool doubts_conversions; /* some text of the table fails as a number; see fix.c */
 
     /* How a row is named. */

@@ -8,9 +8,6 @@
 #include "sql/select/select.h"
 #include "sql/text/sqlscan.h"
 
-#define ENTER "SET @drover_mode = @@sql_mode, sql_mode = DEFAULT, time_zone = DEFAULT, "
-#define LEAVE "SET sql_mode = @drover_mode, time_zone = '+00:00', "
-
 static enum dr_code keep_max(void *max, const struct dr_value *v, uint32_t n, struct dr_err *err)
 {
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(256);
@@ -22,14 +19,22 @@ static enum dr_code keep_max(void *max, const struct dr_value *v, uint32_t n, st
     return is_number ? DR_OK : dr_fail(err, DR_INPUT, "each row must be one number or boolean");
 }
 
+/* Not for PostgreSQL. */
+static struct dr_sqldb_setting setting_of(struct dr_sql_script *x)
+{
+    if (x->dialect == DR_SQL_SQLITE) {
+        return (struct dr_sqldb_setting){"PRAGMA query_only = 1", "PRAGMA query_only = 0"};
+    }
+    const char *limit = x->info->is_mysql ? "max_execution_time" : "max_statement_time";
+    const int two_seconds = x->info->is_mysql ? 2000 : 2;
+    return (struct dr_sqldb_setting){
+        dr_sql_format(x, "SET @drover_mode = @@sql_mode, sql_mode = '%s', time_zone = '%s', %s = %d",
+                      x->info->sql_mode, dr_sql_login_zone(x), limit, two_seconds),
+        dr_sql_format(x, "SET sql_mode = @drover_mode, time_zone = '+00:00', %s = 0", limit)};
+}
+
 enum dr_code dr_sql_gauge(struct dr_sqldb *db, const char *query, double *out, struct dr_err *err)
 {
-    static const struct dr_sqldb_setting sqlite = {"PRAGMA query_only = 1",
-                                                   "PRAGMA query_only = 0"},
-                                         mariadb = {ENTER "max_statement_time = 2",
-                                                    LEAVE "max_statement_time = 0"},
-                                         mysql = {ENTER "max_execution_time = 2000",
-                                                  LEAVE "max_execution_time = 0"};
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, nullptr, err);
     const struct dr_sql_token start = {query, 0},
                               end = {dr_sql_scan_find(x.dialect, query, "; into"), 1};
@@ -45,7 +50,7 @@ enum dr_code dr_sql_gauge(struct dr_sqldb *db, const char *query, double *out, s
                         "'statement_timeout', '2s', true), set_config('TimeZone', NULL, true)");
     } else {
         dr_sql_command(&x, x.dialect == DR_SQL_SQLITE ? nullptr : "START TRANSACTION READ ONLY");
-        x.setting = x.dialect == DR_SQL_SQLITE ? sqlite : x.info->is_mysql ? mysql : mariadb;
+        x.setting = setting_of(&x);
     }
     x.is_verbatim = true;
     dr_sql_each(&x, keep_max, out, "%s", query);

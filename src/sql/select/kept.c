@@ -312,6 +312,14 @@ static void read_types(struct selection_kept *k, struct dr_sql_script *x)
     }
     k->types = dr_sql_query(x, " FROM (SELECT) a LEFT JOIN (SELECT 1%s FROM %s LIMIT 0) b ON true",
                             k->reads, k->from);
+    for (size_t i = 0; i < k->types.columns; i++) {
+        const bool is_array = strchr(dr_sql_cell(&k->types, 0, i), '[') != nullptr;
+        if (is_array && strstr(x->info->styles, "array_nulls=off") != nullptr) {
+            dr_sql_fail(x, DR_REFUSED,
+                        "arrays that are computed beforehand cannot be written exactly while the "
+                        "login has array_nulls=off; turn it on");
+        }
+    }
 }
 
 static void set_variables(const struct selection_kept *k, const json_t *variables,
@@ -342,9 +350,6 @@ enum dr_code selection_kept_begin(struct selection_kept *k, const struct dr_sql_
         dr_sql_begin(&x);
     }
     dr_sql_command(&x, x.is_pg ? "SET TRANSACTION READ ONLY" : "START TRANSACTION READ ONLY");
-    if (dr_sql_has_mode(&k->reading, "ERROR_FOR_DIVISION_BY_ZERO")) { /* or there is no warning */
-        dr_sql_command(&x, "SET sql_mode = CONCAT(@@sql_mode, ',ERROR_FOR_DIVISION_BY_ZERO')");
-    }
     set_variables(k, json_object_get(s->kept, "variables"), &x);
     if (x.is_pg && k->value_count > 0) {
         read_types(k, &x);
@@ -357,13 +362,12 @@ enum dr_code selection_kept_begin(struct selection_kept *k, const struct dr_sql_
 enum dr_code selection_kept_check(const struct selection_kept *k, struct dr_err *err)
 {
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(k->db, nullptr, err);
-    if (k->value_count == 0 || x.dialect != DR_SQL_MARIADB) {
+    if (k->value_count == 0 || !selection_is_strict(k->db)) {
         return DR_OK;
     }
     selection_read_last_warning(&x);
     const int64_t code = dr_sql_number(&x, "SELECT @drover_code FROM DUAL WHERE @drover_code IN "
-                                           "(1260, 1292, 1365, 1411) AND @@global.sql_mode LIKE "
-                                           "'%%STRICT%%'");
+                                           "(1260, 1292, 1365, 1411)");
     return code == 0
                ? x.rc
                : dr_fail(err, DR_REFUSED,

@@ -50,13 +50,13 @@ static enum dr_code read_setting(const struct dr_sql_moment *m, const char *sql,
 static enum dr_code choose_zone(struct dr_sql_moment *m, struct dr_arena *a, struct dr_err *err)
 {
     const char *name = m->named_zone;
-    if (name == nullptr) {
-        return read_setting(
-            m,
-            is_postgres(m) ? "SELECT reset_val FROM pg_catalog.pg_settings WHERE name = 'TimeZone'"
-                           : "SELECT IF(@@global.time_zone = 'SYSTEM' AND @@system_time_zone = "
-                             "'UTC', '+00:00', @@global.time_zone)",
+    if (name == nullptr && is_postgres(m)) {
+        return read_setting(m, "SELECT reset_val FROM pg_catalog.pg_settings WHERE name = 'TimeZone'",
             a, &m->clock.zone, err);
+    }
+    if (name == nullptr) {
+        const char *own = dr_sqldb_info(m->db)->zone;
+        name = own[0] != '\0' ? dr_arena_strdup(a, own) : "UTC";
     }
     if (dr_purge_zone(name) == nullptr) {
         name = is_postgres(m) ? "UTC" : "+00:00";
@@ -146,18 +146,22 @@ enum dr_code selection_read_settings(const struct dr_sql_moment *m, struct dr_ar
                                      struct dr_sql_reading *out, struct dr_err *err)
 {
     const struct dr_sqldb_info *info = dr_sqldb_info(m->db);
+    *out = (struct dr_sql_reading){
+        .dialect = info->dialect, .is_mysql = info->is_mysql, .version = info->version};
+    if (!is_postgres(m)) {
+        out->sql_mode = dr_arena_strdup(a, info->sql_mode);
+        return DR_OK;
+    }
     const char *text = nullptr;
-    enum dr_code rc = read_setting(m,
-                                   is_postgres(m) ? "SELECT reset_val FROM pg_catalog.pg_settings "
-                                                    "WHERE name = 'standard_conforming_strings'"
-                                                  : "SELECT @@global.sql_mode",
-                                   a, &text, err);
-    *out = (struct dr_sql_reading){.dialect = info->dialect,
-                                   .is_mysql = info->is_mysql,
-                                   .version = info->version,
-                                   .sql_mode = is_postgres(m) ? nullptr : text,
-                                   .has_escapes = is_postgres(m) && strcmp(text, "off") == 0};
-    return rc;
+    DR_TRY(read_setting(m, "SELECT reset_val FROM pg_catalog.pg_settings "
+                           "WHERE name = 'standard_conforming_strings'", a, &text, err));
+    out->has_escapes = strcmp(text, "off") == 0;
+    return DR_OK;
+}
+
+bool selection_is_strict(const struct dr_sqldb *db)
+{
+    return strstr(dr_sqldb_info(db)->sql_mode, "STRICT") != nullptr;
 }
 
 static bool matches(struct dr_sql_token t, const char *pattern)

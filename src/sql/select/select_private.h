@@ -10,6 +10,9 @@
 
 /* ---- mode.c ---- */
 
+/* Whether the login's own sessions of MariaDB or MySQL have a strict sql_mode. */
+bool selection_is_strict(const struct dr_sqldb *db);
+
 /* Rewrites the operators to which sql_mode gives another meaning. `text` is checked. */
 enum dr_code selection_apply_mode(const struct dr_sql_reading *reading, const char *name,
                                   const char *text, struct dr_arena *a, struct dr_str *out,
@@ -49,6 +52,9 @@ struct selection_verdict {
     /* The terms for which MariaDB may have to read a text column as a number or a date, or NULL.
      * Their subqueries do that on as few rows as possible. */
     const char *converting;
+    /* The login's sql_mode may give another result than drover's. With NO_ZERO_DATE, MariaDB's
+     * functions give NULL for such a date in a column, and no warning. */
+    bool needs_login_mode;
     const char *without_conversion; /* the terms for which it need not, or NULL */
     const char
         *unchecked; /* why another's write may go unnoticed, after "the condition"; or NULL */

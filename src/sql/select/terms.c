@@ -193,6 +193,29 @@ static bool is_compared_number(const struct selection_text *t, long i)
            (is_at(t, i - 1, "= < > between") || is_at(t, i - 2, "in"));
 }
 
+static bool is_argument(const struct dr_node *n)
+{
+    while (n != nullptr && n->kind != DR_NODE_CALL) {
+        n = n->parent;
+    }
+    return n != nullptr;
+}
+
+static bool passes_date_to_function(const struct selection_text *t)
+{
+    for (long i = 0; i < t->syntax.count; i++) {
+        for (uint32_t k = 0; is_argument(t->named[i]) && k < t->table->column_count; k++) {
+            const enum dr_logical_type type = t->table->column[k].logical;
+            const bool is_date = type == DR_LOGICAL_DATE || type == DR_LOGICAL_TIMESTAMP ||
+                                 type == DR_LOGICAL_TIMESTAMPTZ;
+            if (is_date && names_column(t, i, k)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 /* Whether MariaDB may have to read a text column as a number or a date. The types of another
  * table's columns are not known. */
 static bool may_convert(const struct selection_text *t, const struct dr_node *term)
@@ -299,7 +322,10 @@ enum dr_code selection_judge(struct dr_sqldb *db, const struct dr_sql_selection 
     DR_AUTO(json) json_t *doubts = json_object();
     struct selection_text t = {s, table, a, .doubts = doubts};
     struct dr_nodes terms = {};
+    const struct dr_sqldb_info *info = dr_sqldb_info(db);
     DR_TRY(selection_read_text(db, s->where, &t, err));
+    out->needs_login_mode = !info->is_mysql && strstr(info->sql_mode, "NO_ZERO_") != nullptr &&
+                            passes_date_to_function(&t);
     out->syntax = t.syntax;
     out->role = t.role;
     out->has_views = t.has_views;

@@ -296,7 +296,7 @@ static void lock(struct dr_partition *p, const char *table, const char *other)
 static void copy_rows(struct dr_partition *p, const char *sql)
 {
     p->x.setting =
-        (struct dr_sqldb_setting){"SET time_zone = @@global.time_zone", "SET time_zone = '+00:00'"};
+        dr_sql_zone_setting(&p->x, dr_sql_login_zone(&p->x));
     dr_sql_exec(&p->x, "%s", sql);
 }
 

@@ -242,8 +242,8 @@ static enum dr_code check_statement(struct run *run, json_t *job, struct dr_err 
     return postpone_check(run, job, err);
 }
 
-/* Gives the planning connection the time zone and the search path of the current statement. They
- * stay for later statements. Sets run->x.zone, and may set run->usual_path. */
+/* Gives the planning connection the time zone, search path and collation of the current statement.
+ * They stay for later statements. Sets run->x.zone, and notes in `run` what it has changed. */
 static enum dr_code enter_place(struct run *run, struct dr_err *err)
 {
     struct dr_sql_script *x = &run->x;
@@ -256,6 +256,12 @@ static enum dr_code enter_place(struct run *run, struct dr_err *err)
     }
     if (run->usual_path != nullptr) {
         (void)dr_sql_run(x, "SET search_path = %s", path != nullptr ? path : run->usual_path);
+    }
+    const char *collation = dr_json_get_text(settings, "collation");
+    run->changes_collation |= collation != nullptr;
+    if (run->changes_collation) {
+        (void)dr_sql_run(x, "SET collation_connection = '%s'",
+                         collation != nullptr ? collation : x->info->collation);
     }
     if (x->info->zone[0] != '\0') {
         x->zone = x->info->zone;

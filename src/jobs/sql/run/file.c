@@ -107,16 +107,27 @@ static enum dr_code follow_variables(struct run_file *f, const json_t *uses, str
     return DR_OK;
 }
 
-/* What the place of a change adds to its job. The search path travels in the URL, so that it also
- * reaches functions, triggers and the rollback. */
+/* What the place of a change adds to its job. Some settings travel in the URL, so that they reach
+ * every connection, and the search path also functions, triggers and the rollback. */
 static json_t *keys_of(const struct run_file *f, json_t *uses)
 {
-    DR_AUTO(str) struct dr_str option = {};
+    static const struct {
+        const char *key, *option;
+    } in_url[] = {
+        {"search_path", "drover.searchPath"},
+        {"sql_mode", "drover.sqlMode"},
+        {"collation", "drover.collation"},
+    };
+    DR_AUTO(str) struct dr_str options = {};
     DR_AUTO(free) char *url = nullptr;
-    const char *path = dr_json_get_text(f->settings, "search_path");
-    if (path != nullptr) {
-        dr_sqldb_url_add(&option, "drover.searchPath", path);
-        url = dr_sqldb_url_join(dr_json_get_string(f->run->request->json, "store"), &option);
+    for (size_t i = 0; i < sizeof in_url / sizeof in_url[0]; i++) {
+        const char *value = run_setting_or(f->settings, in_url[i].key, nullptr);
+        if (value != nullptr) {
+            dr_sqldb_url_add(&options, in_url[i].option, value);
+        }
+    }
+    if (options.len > 0) {
+        url = dr_sqldb_url_join(dr_json_get_string(f->run->request->json, "store"), &options);
     }
     return json_pack("{s:s*, s:O*, s:O*}", "store", url, "where_timezone",
                      json_object_get(f->settings, "zone"), "uses",

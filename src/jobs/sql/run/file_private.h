@@ -107,7 +107,9 @@ enum dr_code run_use_database(struct run_file *f, const char *name, struct dr_er
 /* A PRAGMA that only reads goes to run_read_query, and one for upkeep to run_read_maintenance.
  * foreign_keys changes the file's settings. Any other is passed over or refused. */
 enum dr_code run_read_pragma(struct run_file *f, struct dr_err *err);
-/* Passes the line over if `name` is UTF-8 or the whole file is ASCII, and otherwise refuses it. */
+/* Refuses the line unless `name` is UTF-8 or the whole file is ASCII. */
+enum dr_code run_check_encoding(const struct run_file *f, const char *name, struct dr_err *err);
+/* The same, and passes the line over. */
 enum dr_code run_read_encoding(struct run_file *f, const char *name, struct dr_err *err);
 enum dr_code run_refuse_setting(const char *name, struct dr_err *err); /* always DR_INPUT */
 /* The statement with the database of a USE before each name that lacks one. After a USE it opens

@@ -40,7 +40,7 @@ static enum dr_code locate(struct dr_request *r, const struct dr_context *contex
     };
     r->why_alone = "these statements could change its rows a second time";
     if (info->dialect == DR_SQL_MARIADB) {
-        run->reader.reading.sql_mode = dr_sql_string(&run->x, "SELECT @@global.sql_mode");
+        run->reader.reading.sql_mode = dr_arena_strdup(r->arena, info->sql_mode);
     }
 
     const enum dr_code rc = run_read_file(run, err);

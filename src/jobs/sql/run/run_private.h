@@ -44,6 +44,7 @@ struct run {
     json_t *plain_job;           /* that replaces it then */
     json_t *values;              /* of variables: {KEY: TEXT}; see variables.c */
     json_t *late_keys; /* {KEY: true} where a step computes the value, so `values` has a preview */
+    bool changes_collation; /* some statement has had another than the login's */
     const char *usual_path; /* the search path that `x` had, once it has got another; or NULL */
 };
 
@@ -80,8 +81,9 @@ struct run_session {
     struct dr_sql_clock clock;
 };
 
+const char *run_setting_or(const json_t *settings, const char *key, const char *usual);
 /* `settings` has what a file has set: "zone", "search_path", "database", "limit_ms" for checks,
- * "group_concat_max_len", and "ignores_keys" with the line that turned foreign keys off. Blocks.
+ * "sql_mode", "collation", "group_concat_max_len", and "ignores_keys" with the line that turned foreign keys off. Blocks.
  * Closes *out again after a failure. Later failures of the session go to `err`, which it keeps. */
 enum dr_code run_session_open(const char *url, const struct dr_sqldb_guards *guards,
                               const json_t *settings, int64_t clock_us, struct dr_arena *a,

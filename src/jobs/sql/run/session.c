@@ -9,6 +9,12 @@
 
 constexpr int64_t SECOND_US = 1000000;
 
+const char *run_setting_or(const json_t *settings, const char *key, const char *usual)
+{
+    const char *value = json_string_value(json_object_get(settings, key));
+    return value != nullptr ? value : usual;
+}
+
 /* Takes back the styles that drover's connections have, and sets the file's zone and path. */
 static void enter_postgres(struct run_session *s, const json_t *settings)
 {
@@ -16,7 +22,7 @@ static void enter_postgres(struct run_session *s, const json_t *settings)
     const char *path = dr_json_get_text(settings, "search_path");
     (void)dr_sql_exec(x,
                       "RESET DateStyle;\nRESET IntervalStyle;\nRESET extra_float_digits;\n"
-                      "RESET lc_monetary;\nSET TimeZone = '%s'",
+                      "RESET lc_monetary;\nRESET array_nulls;\nSET TimeZone = '%s'",
                       s->clock.zone);
     if (path != nullptr) {
         (void)dr_sql_exec(x, "SET search_path = %s", path);
@@ -39,9 +45,10 @@ static void enter_mysql(struct run_session *s, const json_t *settings)
     const bool checks_keys = json_object_get(settings, "ignores_keys") == nullptr;
     /* The timestamp passes through a double. Its last digit, 3, keeps that from rounding down. */
     (void)dr_sql_exec(x,
-                      "SET sql_mode = DEFAULT, time_zone = '%s', timestamp = %lld.%06lld3, "
-                      "foreign_key_checks = %d",
-                      s->clock.zone, (long long)(s->clock.at_us / SECOND_US),
+                      "SET sql_mode = '%s', collation_connection = '%s', time_zone = '%s', "
+                      "timestamp = %lld.%06lld3, foreign_key_checks = %d",
+                      run_setting_or(settings, "sql_mode", x->info->sql_mode),
+                      run_setting_or(settings, "collation", x->info->collation), s->clock.zone, (long long)(s->clock.at_us / SECOND_US),
                       (long long)(s->clock.at_us % SECOND_US), checks_keys);
     s->reading.sql_mode = dr_sql_string(x, "SELECT @@session.sql_mode");
 }

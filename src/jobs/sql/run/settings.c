@@ -38,17 +38,23 @@ static bool is_ascii(const char *text)
     return true;
 }
 
-enum dr_code run_read_encoding(struct run_file *f, const char *name, struct dr_err *err)
+enum dr_code run_check_encoding(const struct run_file *f, const char *name, struct dr_err *err)
 {
     const char *whole_file = dr_json_get_string(f->run->request->json, "sql");
     const bool names_utf8 = dr_sql_is_word(name, "utf8 utf-8 utf8mb3 utf8mb4 unicode default");
     if (names_utf8 || is_ascii(whole_file)) {
-        return run_pass_over(f, "drover reads and sends UTF-8");
+        return DR_OK;
     }
     return dr_fail(err, DR_INPUT,
                    "this line says that the text is in %.40s, but it is in UTF-8; remove the line "
                    "if its accented letters look right",
                    name);
+}
+
+enum dr_code run_read_encoding(struct run_file *f, const char *name, struct dr_err *err)
+{
+    DR_TRY(run_check_encoding(f, name, err));
+    return run_pass_over(f, "drover reads and sends UTF-8");
 }
 
 /* For a PRAGMA that turns something on or off. foreign_keys sets or removes "ignores_keys" in the

@@ -17,13 +17,13 @@
     "sql_select_limit sql_warnings tmp_table_size transaction_isolation tx_isolation "             \
     "unique_checks wait_timeout"
 
-/* With or without these, drover's strict session gives the same result or an error. */
+/* A file may change these modes, because they do not change how its text is read. */
 #define STRICTNESS                                                                                 \
     "ALLOW_INVALID_DATES ERROR_FOR_DIVISION_BY_ZERO NO_AUTO_CREATE_USER NO_AUTO_VALUE_ON_ZERO "    \
     "NO_ENGINE_SUBSTITUTION NO_ZERO_DATE NO_ZERO_IN_DATE ONLY_FULL_GROUP_BY STRICT_ALL_TABLES "    \
     "STRICT_TRANS_TABLES TRADITIONAL"
 
-/* Whether `others` has each mode of `modes` that changes what a statement means. */
+/* Whether `others` has each mode of `modes` that a file may not change. */
 static bool has_modes(const char *others, const char *modes, struct dr_arena *a)
 {
     for (const char *at = modes; *at != '\0'; at += strspn(at, ",")) {
@@ -34,15 +34,6 @@ static bool has_modes(const char *others, const char *modes, struct dr_arena *a)
         at += strlen(mode);
     }
     return true;
-}
-
-static bool means_the_same(const char *name, const char *before, const char *after,
-                           struct dr_arena *a)
-{
-    if (dr_sql_is_word(name, "sql_mode")) {
-        return has_modes(before, after, a) && has_modes(after, before, a);
-    }
-    return strcmp(before, after) == 0;
 }
 
 /* Sets *before_out and *after_out to the setting's values around its assignment. Closes the session
@@ -80,6 +71,63 @@ static enum dr_code read_limit(struct run_file *f, const char *name, const char 
     return run_pass_over(f, RUN_OWN_LIMIT);
 }
 
+/* Keeps the value in the file's settings, unless it is the login's own. */
+static enum dr_code honour(struct run_file *f, const char *key, const char *value,
+                           const char *usual)
+{
+    if (strcmp(value, usual) == 0) {
+        run_change_setting(f, key, nullptr, false);
+        return run_pass_over(f, RUN_OWN_SETTING);
+    }
+    run_change_setting(f, key, json_string(value), false);
+    return DR_OK;
+}
+
+static enum dr_code read_mode(struct run_file *f, const char *value, struct dr_err *err)
+{
+    const char *before = "", *after = "";
+    DR_TRY(try_setting(f, "sql_mode", value, &before, &after, err));
+    if (!has_modes(before, after, f->arena) || !has_modes(after, before, f->arena)) {
+        return run_refuse_setting("sql_mode", err);
+    }
+    return honour(f, "sql_mode", after, f->run->x.info->sql_mode);
+}
+
+/* `value` is an expression for the connection's collation. */
+static enum dr_code read_collation(struct run_file *f, const char *value, struct dr_err *err)
+{
+    const char *before = "", *after = "";
+    char wide[DR_SQLDB_COLLATION_BYTES];
+    DR_TRY(try_setting(f, "collation_connection", value, &before, &after, err));
+    dr_copy_text(wide, sizeof wide, after);
+    dr_sqldb_widen_collation(wide);
+    return honour(f, "collation", wide, f->run->x.info->collation);
+}
+
+static const char *default_collation(struct run_file *f, const char *charset)
+{
+    if (dr_sql_is_word(charset, "default")) {
+        return "DEFAULT";
+    }
+    return dr_arena_printf(f->arena, "COLLATION(CONVERT('a' USING `%s`))", charset);
+}
+
+/* Reads "NAMES utf8mb4 [COLLATE NAME]" or "CHARACTER SET utf8mb4". */
+static enum dr_code read_names(struct run_file *f, long i, long upto, struct dr_err *err)
+{
+    const struct dr_syntax *s = &f->syntax;
+    const long at = dr_syntax_is(s, i + 1, "set") ? i + 2 : i + 1;
+    const char *charset = dr_syntax_name(s, at);
+    DR_TRY(run_check_encoding(f, charset, err));
+    if (!dr_syntax_is(s, i, "names")) {
+        return read_collation(f, "@@collation_database", err);
+    }
+    if (dr_syntax_is(s, at + 1, "collate") && !dr_syntax_is(s, at + 2, "default")) {
+        return read_collation(f, dr_syntax_text(s, at + 2, upto), err);
+    }
+    return read_collation(f, default_collation(f, charset), err);
+}
+
 static enum dr_code read_value(struct run_file *f, const char *name, const char *value,
                                struct dr_err *err)
 {
@@ -89,6 +137,12 @@ static enum dr_code read_value(struct run_file *f, const char *name, const char 
     }
     if (dr_sql_is_word(name, "max_statement_time max_execution_time")) {
         return read_limit(f, name, value);
+    }
+    if (dr_sql_is_word(name, "sql_mode")) {
+        return read_mode(f, value, err);
+    }
+    if (dr_sql_is_word(name, "collation_connection")) {
+        return read_collation(f, value, err);
     }
     DR_TRY(try_setting(f, name, value, &before, &after, err));
     const bool is_off = dr_sql_is_word(after, "0 off");
@@ -116,12 +170,13 @@ static enum dr_code read_value(struct run_file *f, const char *name, const char 
         run_change_setting(f, "ignores_keys", line, false);
         return run_pass_over(f, "drover always respects foreign keys");
     }
-    if (dr_sql_is_word(name,
-                       "character_set_client character_set_connection collation_connection")) {
-        const char *charset = dr_arena_printf(f->arena, "%.*s", (int)strcspn(after, "_"), after);
-        return run_read_encoding(f, charset, err);
+    if (dr_sql_is_word(name, "character_set_connection")) {
+        return read_collation(f, default_collation(f, after), err);
     }
-    if (!means_the_same(name, before, after, f->arena)) {
+    if (dr_sql_is_word(name, "character_set_client")) {
+        return run_read_encoding(f, after, err);
+    }
+    if (strcmp(before, after) != 0) {
         return run_refuse_setting(name, err);
     }
     return run_pass_over(f, RUN_OWN_SETTING);
@@ -138,7 +193,7 @@ static enum dr_code read_item(struct run_file *f, long i, long upto, struct dr_e
 {
     const struct dr_syntax *s = &f->syntax;
     if (dr_syntax_is(s, i, "names charset character")) {
-        return run_read_encoding(f, dr_syntax_name(s, skip_optional(s, i + 1, "set")), err);
+        return read_names(f, i, upto, err);
     }
     if (dr_syntax_is(s, i, "@")) {
         i += 2; /* @@ */

@@ -309,9 +309,28 @@ static void read_statement(struct splitter *s)
     skip_copied_rows(s, entry.text);
 }
 
+/* The clients of MySQL and SQLite drop the CR of each line, also inside a string. psql keeps it. */
+static const char *with_clients_line_ends(enum dr_dialect dialect, const char *text,
+                                          struct dr_arena *a)
+{
+    if (dialect == DR_SQL_POSTGRES || strstr(text, "\r\n") == nullptr) {
+        return text;
+    }
+    char *copy = dr_arena_strdup(a, text);
+    char *to = copy;
+    for (const char *at = text; *at != '\0'; at++) {
+        if (at[0] != '\r' || at[1] != '\n') {
+            *to++ = *at;
+        }
+    }
+    *to = '\0';
+    return copy;
+}
+
 struct dr_sql_run_entries dr_sql_run_split(const struct dr_sql_reading *reading, const char *text,
                                            struct dr_arena *a)
 {
+    text = with_clients_line_ends(reading->dialect, text, a);
     struct splitter s = {
         .reading = reading,
         .dialect = reading->dialect,
