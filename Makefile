@@ -99,6 +99,7 @@ soak:
 ifneq ($(SLICE),list)
 	@tools/deps.sh build test-all demo check package release
 	@for source in conda debian13 prometheus; do tests/support/$$source.sh install || exit; done
+	@tests/support/conda.sh install newest-mongodb
 	@tests/support/opensearch_server.py install
 endif
 	@tests/run.sh soak $(if $(SLICE),--slice $(SLICE))

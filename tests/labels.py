@@ -15,7 +15,8 @@ FILES = ("**/test_*.c", "**/test_*.py", "**/test_*.sh", "crash/crash*.py")
 LINE = re.compile(r"(?:#|/\*) labels:(.*?)(?:\*/)?$")
 HEAD_LINES = 10
 KNOWN = {"core", "quick", "preflight", "plain", "asan", "tsan", "soak-only", "short", "long", "parts", "mysql",
-         "valkey", "newer", "threads", "idle", "npm", "builds", "whole-build", "no-build", "no-coverage", "network"}
+         "valkey", "newer", "newest", "threads", "idle", "npm", "builds", "whole-build", "no-build", "no-coverage",
+         "network"}
 
 
 class Test:

@@ -31,6 +31,8 @@ SLICES = {
     "programs": ("(plain|asan) ", "every C program, as shipped and under ASan"),
     "other-servers": ("(mysql|valkey) ", "the C programs of MariaDB on MySQL, and those of Redis on Valkey"),
     "newer-servers": ("newer ", "the SQL suites on PostgreSQL 18 and MariaDB 11.8"),
+    "newest-stores": ("newest .*(mongodb|redis)", "the tests of MongoDB on 8.3, and those of Redis on 8.8"),
+    "newest-mysql": ("newest ", "the SQL suites and sharded tables on MySQL 9.6"),
     "crash": ("long crash/crash.py", "5,000 kills on SQLite"),
     "crash-mariadb": ("long crash/crash_sql.py 1", "2,000 kills on MariaDB"),
     "crash-postgres": ("long crash/crash_sql.py 2", "2,000 kills on PostgreSQL"),

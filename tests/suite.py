@@ -22,7 +22,7 @@ from runner import Task, run
 TEST_SECONDS_MAX, SOAK_SECONDS_MAX = 1200, 6 * 3600
 CHANGED_CPU_SECONDS_MAX, NEW_TEST_CPU_SECONDS = 180, 20  # what a preflight gives to changed tests; a guess
 STARTS_THREADS = re.compile(r"pthread_create|MHD_start_daemon")
-OTHER_SERVERS = ("mysql", "valkey", "newer")  # each has a script support/on_NAME.sh
+OTHER_SERVERS = ("mysql", "valkey", "newer", "newest")  # each has a script support/on_NAME.sh
 USES_SQL_SERVERS = re.compile(r"e2e/(sql|undo)/test_(?!sql_timescale|sql_update_archive|rollback\.sh)|"
                               r"e2e/\w+/test_(legal_holds_sql|subject_shop|shared_state)")
 
@@ -70,7 +70,7 @@ def core_runs(test):
 
 
 def all_runs(test):
-    chosen = {variant: test.value(variant) for variant in ("plain", "asan", "tsan", "newer") if test.has(variant)}
+    chosen = {place: test.value(place) for place in ("plain", "asan", "tsan", "newer", "newest") if test.has(place)}
     if not test.has("plain", "asan", "soak-only"):
         chosen["asan" if test.is_program else "plain"] = ""
     if test.values("core") == [""]:
@@ -87,9 +87,17 @@ def long_runs(test):
             for n, form in enumerate(forms)]
 
 
+def uses_newest(test):
+    """An SQL suite does if it has a case for MySQL."""
+    if USES_SQL_SERVERS.match(test.name) and test.name.endswith(".py"):
+        return re.search(r'"mysql"|\b(ALL|SERVERS|INNODB)\b', Path("tests", test.name).read_text())
+    return test.has("mysql", "valkey", "newest") or re.match(r"(e2e|adapters)/(mongodb|redis)/", test.name)
+
+
 def soak_runs(test):
     places = ["plain", *filter(test.has, ("mysql", "valkey"))] if test.is_program else []
     places += ["newer"] * bool(test.has("mysql", "newer") or USES_SQL_SERVERS.match(test.name))
+    places += ["newest"] * bool(uses_newest(test))
     places += ["asan"] * (not is_shipped_only(test)) + ["tsan"] * test.has("tsan", "threads")
     return ([] if test.is_program else long_runs(test)) + [short_run(place, test) for place in places]
 

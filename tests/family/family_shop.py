@@ -147,7 +147,7 @@ def create_shop(site, users, rule="CASCADE"):
         if site.server:
             return site.server.series(count)
         return f"(WITH s(seq) AS (SELECT 1 UNION ALL SELECT seq + 1 FROM s LIMIT {count}) SELECT * FROM s)"
-    note = "printf('%032d', seq)" if site.kind == "sqlite" else "md5(concat(seq))"
+    note = "printf('%032d', seq)" if site.kind == "sqlite" else "lpad(concat(seq), 32, '0')"
     site.sql("CREATE TABLE users (id integer PRIMARY KEY, has_left int, note varchar(40));"
              f"INSERT INTO users SELECT seq, seq % 2, {note} FROM {series(users)}")
     for table, parent, each in CHILDREN:

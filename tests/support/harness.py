@@ -28,6 +28,7 @@ from sql_database import why_missing
 SUPPORT = pathlib.Path(__file__).resolve().parent
 IS_LONG = "--long" in sys.argv
 IS_ON_NEWER = "SQL_SERVER_MARIADB" in os.environ  # see on_newer.sh
+IS_ON_NEWEST = "SQL_SERVER_MYSQL" in os.environ  # see on_newest.sh
 BUILD, *NAMES = [word for word in sys.argv[1:] if word != "--long"] or ["build/test"]
 BUILD = os.path.abspath(BUILD)
 DROVER = os.path.join(BUILD, "drover")
@@ -215,6 +216,8 @@ def case(*kinds, long=()):
         is_asked = IS_LONG or "mysql" in " ".join(NAMES)
         is_spared = not is_asked and "mariadb" in kinds and zlib.crc32(function.__name__.encode()) % 3
         spared = ["sqlite", "mysql"] if IS_ON_NEWER else ["mysql"] * bool(is_spared)
+        if IS_ON_NEWEST:
+            spared = set(kinds) - {"mysql"}
         for kind in dict.fromkeys((*kinds, *(long if IS_LONG else ()))):
             if is_chosen(f"{kind} {function.__name__}") and kind not in spared:
                 cases.setdefault(kind, []).append(function)
@@ -238,6 +241,7 @@ def run_cases(open_site):
     """Each kind gets one process and one `open_site(kind, folder)`, which has renew(), reset() and close().
 
     Each case begins with start_over(), so it sees nothing of the cases before it."""
+    skip_suite_if(IS_ON_NEWEST and not cases and "the suite has no case for it", "the newest MySQL")
     in_processes(functools.partial(run_kind, open_site), installed(cases), KINDS_AT_ONCE)
     return finish()
 

@@ -13,7 +13,8 @@ sys.path[:0] = [str(HERE)]
 from sql_wire import Lost, MariaDb, Postgres, SqlError, Sqlite  # noqa: E402
 from tcp_proxy import TcpProxy  # noqa: E402
 
-KINDS = ("sqlite", "mariadb", "postgres")
+IS_ON_MYSQL = "DROVER_TEST_ON_MYSQL" in os.environ  # it then stands in for the kind "mariadb"
+KINDS = ("mariadb",) if IS_ON_MYSQL else ("sqlite", "mariadb", "postgres")
 # These stay on a node; everything else of drover has to go.
 BOOKKEEPING = {"drover_shards", "drover_pass", "drover_owners", "drover_changes", "drover_fences"}
 COLUMNS = {
@@ -62,7 +63,8 @@ class Server:
     def __init__(self, kind, folder, databases, *options):
         self.kind, self.folder = kind, folder
         self.lock = threading.Lock()
-        env = self.control("start", kind, folder, "--owner", str(os.getpid()), *options)
+        program = "mysql" if kind == "mariadb" and IS_ON_MYSQL else kind
+        env = self.control("start", program, folder, "--owner", str(os.getpid()), *options)
         url = urllib.parse.urlsplit(env["URL"])
         self.password = urllib.parse.unquote(url.password)
         self.port = url.port

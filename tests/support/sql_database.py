@@ -50,6 +50,7 @@ class Database:
         if self.dialect == "mariadb":
             self.shell = [env["CLIENT"], "--no-defaults", "-h127.0.0.1", f"-P{self.port}", "-udrover",
                           "--default-character-set=utf8mb4", *["--skip-ssl"] * (kind == "mariadb"),
+                          *["--commands=ON"] * (kind == "mysql" and "SQL_SERVER_MYSQL" in os.environ),
                           "-N", "-B", "drover"]
             self.env = dict(os.environ, MYSQL_PWD=self.password)
         else:

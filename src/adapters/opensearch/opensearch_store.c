@@ -114,6 +114,10 @@ static enum dr_code identify(void *impl, const char *node, struct dr_store_ident
     if (answer == nullptr) {
         DR_TRY(ask_optional(s, "GET /_cluster/state/version", nullptr, &answer));
     }
+    const json_t *version = json_object_get(answer, "version");
+    const bool is_opensearch = dr_json_has_text(version, "distribution", "opensearch");
+    dr_copy_text(out->product, sizeof out->product, is_opensearch ? "OpenSearch" : "Elasticsearch");
+    dr_copy_text(out->version, sizeof out->version, dr_json_get_string(version, "number"));
     const char *uuid = dr_json_get_text_or(answer, "cluster_uuid", "_na_");
     if (strcmp(uuid, "_na_") != 0) {
         (void)snprintf(out->database, sizeof out->database, "search-cluster:%.100s", uuid);

@@ -66,7 +66,9 @@ static void note_info(struct redis_node *n, const char *info)
     n->lacks_info = false;
     (void)redis_info_field(info, "run_id", n->run_id, sizeof n->run_id);
     /* Valkey keeps redis_version at 7.2.4, whatever its own version is. */
-    if (redis_info_field(info, "valkey_version", n->version, sizeof n->version)[0] == '\0') {
+    n->is_valkey =
+        redis_info_field(info, "valkey_version", n->version, sizeof n->version)[0] != '\0';
+    if (!n->is_valkey) {
         (void)redis_info_field(info, "redis_version", n->version, sizeof n->version);
     }
     n->is_replica = strcmp(redis_info_field(info, "role", text, sizeof text), "slave") == 0;
@@ -88,6 +90,7 @@ static enum dr_code ask_hello(struct redis_node *n, struct dr_err *err)
     enum dr_code rc = redis_ask(n, &reply, err, 2, words);
     (void)snprintf(n->run_id, sizeof n->run_id, "%016" PRIx64, dr_random());
     dr_copy_text(n->version, sizeof n->version, redis_reply_field(reply, "version"));
+    n->is_valkey = strcmp(redis_reply_field(reply, "server"), "valkey") == 0;
     n->is_replica = strcmp(redis_reply_field(reply, "role"), "replica") == 0;
     n->is_cluster = strcmp(redis_reply_field(reply, "mode"), "cluster") == 0;
     return rc;

@@ -231,6 +231,8 @@ enum dr_code redis_identify(void *impl, const char *node, struct dr_store_identi
     }
     s->is_table_fresh = false;
     DR_TRY(redis_learn(s, err));
+    dr_copy_text(out->product, sizeof out->product, s->node[0]->is_valkey ? "Valkey" : "Redis");
+    dr_copy_text(out->version, sizeof out->version, s->node[0]->version);
     /* A question about one of several servers does not wait for the others. */
     if (node == nullptr || s->is_cluster || s->seed_count == 1) {
         DR_TRY(s->is_cluster ? add_cluster(s, out, err) : add_servers(s, out, err));

@@ -155,6 +155,7 @@ struct redis_node {
     bool is_cluster;
     bool is_loading;
     bool is_proxy; /* twemproxy: hangs up on unknown commands; gets one key per command */
+    bool is_valkey;
     char run_id[REDIS_RUN_ID_BYTES];
     char version[24];
 };

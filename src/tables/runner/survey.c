@@ -13,6 +13,7 @@
 #include "base/text.h"
 #include "engine/operation/show.h"
 #include "obs/log.h"
+#include "sql/db/sqldb.h"
 #include "tables/manticore/copies.h"
 #include "tables/runner/fleet_private.h"
 
@@ -208,6 +209,13 @@ static enum dr_code look_at_sql(struct prober *p, struct dr_store *s, json_t *no
     bool is_promoted = fails_over(p, dr_json_get_string(node, "name"));
     if (dr_json_get_flag(node, "is_new") || is_promoted) {
         DR_TRY(dr_shard_check_writable(s, err));
+    }
+    const struct dr_sqldb *db = dr_store_connection(s);
+    if (strcmp(p->kind, "table.exec") == 0 && db != nullptr && dr_sqldb_info(db)->is_mysql) {
+        p->is_refused = true;
+        return dr_fail(err, DR_REFUSED,
+                       "table exec needs MariaDB, because MySQL cannot record a change together "
+                       "with it; run the statement on each shard");
     }
     enum dr_code rc = DR_OK;
     if (strcmp(p->kind, "table.adopt") != 0) {

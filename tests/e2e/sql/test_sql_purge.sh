@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# labels: core='sqlite mariadb postgres' plain='mysql pgbouncer-session pgbouncer-transaction' long
+# labels: core='sqlite mariadb postgres' plain='mysql pgbouncer-session pgbouncer-transaction' long mysql
 # labels: newer='mariadb postgres'
 # Rows of one table, by an expression, in SQLite and in real MariaDB, MySQL and PostgreSQL servers: what
 # must survive survives, kill -9 loses nothing, undo brings back every byte, what must be refused is
@@ -271,6 +271,7 @@ suite() { # suite KIND CASE...
 everywhere="purge_killed_and_undone by_filter truncated drop_and_hold" # the last one drops the table
 on_servers="refusals waits_for_replica keyless_allowed $everywhere"
 # shellcheck disable=SC2086
+[ -z "${DROVER_TEST_ON_MYSQL:-}" ] || kinds=mysql
 for k in ${kinds:-sqlite mariadb mysql postgres pgbouncer-session pgbouncer-transaction}; do
     case $k$long in
     sqlite*) suite "$k" refusals $everywhere ;;

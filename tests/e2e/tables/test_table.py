@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: core=roll_back_after_the_switch.rf.2
+# labels: core=roll_back_after_the_switch.rf.2 mysql
 # labels: soak-only=test_table_distribute,test_table_reshard,test_table long
 """Sharded tables on the command line, on SQLite files and real MariaDB and PostgreSQL servers, with
 writers at work: test_table.py BUILD [--long] [CASE]. DROVER_TABLE_KINDS chooses one engine."""

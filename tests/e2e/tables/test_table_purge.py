@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: long
+# labels: long mysql
 """Purges of sharded tables: test_table_purge.py BUILD [--long] [ENGINE [CASE]]
 
 The purges and their rollbacks run across moves, reshards and kills between the copies."""

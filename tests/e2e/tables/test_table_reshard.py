@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: long
+# labels: long mysql
 """Resharding: test_table_reshard.py BUILD [--long] [ENGINE [CASE]]
 
 --long kills drover at every fault point on every engine, and adds a run under pgbench."""
@@ -19,10 +19,14 @@ from table_apps import admin_url, client, put, start_gateway
 from table_live import ask
 from table_standby import postgres_program
 from table_steps import YES, kill_at, leave_held
-from shard_nodes import KINDS
+from shard_nodes import IS_ON_MYSQL, KINDS
 from harness import BLOCKED, IS_LONG, NAMES, REFUSED, ROLLED_BACK, ROUTER_ACCEPTED, ask_json, finish, is_chosen, must
 
 SERVERS = ("mariadb", "postgres")
+# These cases, also of test_table_purge.py, use routers, `table exec`, `table undistribute` or MariaDB's types.
+NEED_MARIADB = {"a_dropped_column_needs_a_decision", "the_table_stays_manageable", "lax_values_move",
+                "writers_get_no_error", "the_front_finds_every_key", "the_rows_of_one_shard_follow_it",
+                "a_front_purges_by_name_and_the_rollback_finds_the_shards"}
 BEFORE_SWITCH = ("fleet.ensure.done", "store.shard.spread.committed", "fleet.spread.done", "fleet.spread-verify.done",
                  "fleet.switch.prepared")
 IN_SWITCH = ("fleet.switch.fenced", "fleet.switch.followed", "fleet.switch.switched", "fleet.switch.unfenced",
@@ -381,7 +385,8 @@ CASES = ((up_and_down_with_kills, KINDS, ("sqlite", "mariadb")),
 
 def run_cases(cases, kind):
     with started_nodes(kind) as (nodes, top), contextlib.ExitStack() as stack:
-        gateway = start_gateway(kind, os.path.join(top, "gateway"), ("f1",)) if kind in SERVERS else None
+        has_gateway = kind in SERVERS and not IS_ON_MYSQL  # which has no Spider
+        gateway = start_gateway(kind, os.path.join(top, "gateway"), ("f1",)) if has_gateway else None
         if gateway:
             stack.callback(gateway.stop)
 
@@ -397,7 +402,8 @@ def run_cases(cases, kind):
 
 
 def main(table):
-    cases = [(what, kinds if IS_LONG else short_kinds) for what, kinds, short_kinds in table]
+    cases = [(what, kinds if IS_LONG or IS_ON_MYSQL else short_kinds) for what, kinds, short_kinds in table
+             if not (IS_ON_MYSQL and what.__name__ in NEED_MARIADB)]
     for kind in NAMES[:1] or KINDS:
         run_cases(cases, kind)
     return finish()

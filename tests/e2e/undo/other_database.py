@@ -74,7 +74,7 @@ def another_server_at_the_same_address_is_left_alone(db):
 
 @case("mysql")
 def a_server_that_never_replicated_is_not_taken_for_a_standby(db):
-    with tunnelled(db, "6", "--server-id=9") as (other, tunnel, url):
+    with tunnelled(db, "6", "--server-id=9", "--gtid-mode=OFF") as (other, tunnel, url):
         db.fill("unrelated", "id int PRIMARY KEY", "n", 20)
         other.sql("CREATE TABLE unrelated (id int PRIMARY KEY);")
         db.purge("unrelated", "id <= 10", url=url)

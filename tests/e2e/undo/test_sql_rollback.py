@@ -271,7 +271,7 @@ def a_row_above_the_packet_limit_stays(db):
     db.fill("bulky", "id int PRIMARY KEY, a longblob, b longtext",
             "n, REPEAT(x'27', CASE n WHEN 3 THEN 1200000 WHEN 4 THEN 1040000 ELSE 1 END),"
             " REPEAT('x', (n = 4) * 1040000)", 9)
-    columns = "id, MD5(a), MD5(b)"
+    columns = "id, SHA2(a, 256), SHA2(b, 256)"
     whole, kept = db.rows("bulky", columns=columns), db.rows("bulky", "id IN (3, 9)", columns)
     db.admin("SET GLOBAL max_allowed_packet = 1048576, GLOBAL local_infile = OFF")
     try:

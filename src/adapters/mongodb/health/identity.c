@@ -203,6 +203,8 @@ enum dr_code mongodb_identify(void *impl, const char *node, struct dr_store_iden
         out->hosts[0] = '\0'; /* DNS names the members, and such a URL takes no port */
     }
     DR_TRY(rc);
+    dr_copy_text(out->product, sizeof out->product, "MongoDB");
+    dr_copy_text(out->version, sizeof out->version, s->version);
     if (node != nullptr && s->is_router) {
         add_shard_history(s, node, out->history);
     } else if (node != nullptr) {

@@ -2,7 +2,7 @@
 /* Has the server compute a shard's digest: the hashes of all rows, combined so that their order
  * does not matter. It is taken in key ranges to stay within the read timeout.
  *
- * CRC32 would not do, because the XOR of CRCs misses two swapped values. */
+ * CRC32 would not do, because the XOR of CRCs misses two swapped values. MySQL 9.6 has no MD5. */
 #include <inttypes.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -39,11 +39,11 @@ void sql_shard_add_row_hash(struct dr_sql_script *x, const struct sql_shard_tabl
         dr_str_add(to, "pg_catalog.hashtextextended((t.*)::text COLLATE \"C\", 0)");
         return;
     }
-    dr_str_add(to, "CAST(CONV(LEFT(MD5(CONCAT_WS(',', ");
+    dr_str_add(to, "CAST(CONV(LEFT(SHA2(CONCAT_WS(',', ");
     for (uint32_t i = 0; i < t->column_count; i++) {
         dr_str_addf(to, "%s%s", i > 0 ? ", " : "", t->column[i].digest);
     }
-    dr_str_add(to, ")), 16), 16, 10) AS UNSIGNED)");
+    dr_str_add(to, "), 256), 16), 16, 10) AS UNSIGNED)");
 }
 
 void shard_add_sums(struct dr_sql_script *x, const struct sql_shard_table *t, bool is_hashed,

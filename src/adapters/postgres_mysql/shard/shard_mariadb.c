@@ -41,7 +41,10 @@ static void describe(struct dr_arena *a, struct sql_shard_column *c, const char 
     } else if (dr_is_listed(type, shorts)) {
         c->digest = dr_arena_printf(a, "IFNULL(LENGTH(%s), 'N'), CAST(%s AS BINARY)", q, q);
     } else {
-        c->digest = dr_arena_printf(a, "IFNULL(MD5(%s), 'N')", q);
+        if (strcmp(type, "vector") == 0) { /* see sql/table/read.c */
+            c->select = dr_arena_printf(a, "CAST(%s AS BINARY)", q);
+        }
+        c->digest = dr_arena_printf(a, "IFNULL(SHA2(%s, 256), 'N')", c->select);
     }
     if (dr_is_listed(type, integers) || dr_is_listed(type, floats)) {
         c->kind = SQL_SHARD_PLAIN;

@@ -282,7 +282,7 @@ static void batch_init(struct batch *b, struct dr_shard_spread *x)
     /* Two nodes may be on one server. */
     b->lock = dr_arena_printf(b->m.arena,
                               s->is_pg ? "hashtextextended(current_schema() || ' %s %s', 0)"
-                                       : "MD5(CONCAT(DATABASE(), ' %s %s'))",
+                                       : "SHA2(CONCAT(DATABASE(), ' %s %s'), 224)",
                               source->id.owner, source->id.name);
 }
 

@@ -124,13 +124,14 @@ static const char *missing_field(const struct sql_store_table *t, const struct d
     return nullptr;
 }
 
-/* Only the server knows which texts it reads as a time. MariaDB makes NULL of any other. */
+/* Only the server knows which texts it reads as a time. MariaDB makes NULL of any other, and
+ * MySQL 9 of any parameter that is cast to TIME at once. */
 static enum dr_code check_time(struct sql_store *s, const struct sql_store_column *c,
                                const struct dr_value *v, struct dr_err *err)
 {
     DR_AUTO(script) struct dr_sql_script q = dr_sql_script(s->db, nullptr, err);
     bool is_time_of_day = strcspn(c->type, "(") == strlen("time") && c->type[0] == 't';
-    dr_str_addf(&q.text, "SELECT count(CAST(? AS %s))",
+    dr_str_addf(&q.text, "SELECT count(CAST(%s AS %s))", s->is_pg ? "?" : "CAST(? AS CHAR)",
                 s->is_pg         ? c->type
                 : is_time_of_day ? "TIME(6)"
                                  : "DATETIME(6)");

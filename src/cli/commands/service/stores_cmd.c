@@ -8,6 +8,7 @@
 #include "engine/address/address.h"
 #include "engine/operation/show.h"
 #include "engine/request/protect.h"
+#include "store/tested.h"
 
 static bool fill_row(void *list, uint64_t row, struct dr_str *cell)
 {
@@ -17,6 +18,13 @@ static bool fill_row(void *list, uint64_t row, struct dr_str *cell)
     dr_str_add(&cell[0], dr_json_get_text(store, "name"));
     dr_str_add(&cell[1], url == nullptr ? "-" : url);
     dr_str_add(&cell[2], error == nullptr ? "ok" : error);
+    const json_t *untested = json_object_get(store, "untested");
+    if (untested != nullptr) {
+        dr_str_addf(&cell[2], ", but %s %s is newer than the tested %s",
+                    dr_json_get_string(untested, "product"),
+                    dr_json_get_string(untested, "version"),
+                    dr_json_get_string(untested, "newest_tested"));
+    }
     return true;
 }
 
@@ -31,6 +39,19 @@ static void print_table(json_t *list)
     dr_cli_put_columns(columns, sizeof columns / sizeof columns[0], list, fill_row);
 }
 
+static enum dr_code note_version(json_t *store, const struct dr_store_identity *server,
+                                 struct dr_err *err)
+{
+    const char *tested = dr_store_outgrown_version(server);
+    if (tested == nullptr) {
+        return DR_OK;
+    }
+    return dr_json_set(store, "untested",
+                       json_pack("{s:s, s:s, s:s}", "product", server->product, "version",
+                                 server->version, "newest_tested", tested),
+                       err);
+}
+
 enum dr_code dr_cli_stores(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     size_t i;
@@ -43,7 +64,7 @@ enum dr_code dr_cli_stores(struct dr_cli *c, int *exit_out, struct dr_err *err)
     json_array_foreach(list, i, store)
     {
         struct dr_err why = {};
-        struct dr_store_identity identity;
+        struct dr_store_identity identity = {};
         const char *name = dr_json_get_text(store, "name");
         const enum dr_code found = dr_args_has(c->args, "connect")
                                        ? dr_address_identify(name, nullptr, &identity, &why)
@@ -53,6 +74,7 @@ enum dr_code dr_cli_stores(struct dr_cli *c, int *exit_out, struct dr_err *err)
         }
         DR_TRY(dr_json_set(store, "error",
                            found == DR_OK ? json_null() : dr_show_text_json(why.msg), err));
+        DR_TRY(found == DR_OK ? note_version(store, &identity, err) : DR_OK);
     }
     if (dr_args_has(c->args, "connect")) {
         json_t *unmatched = dr_protect_find_unmatched(&c->config.rules.protect);
