@@ -88,6 +88,7 @@ enum dr_code sql_store_fix_moment(struct sql_store *s, struct sql_store_walk *w,
     struct dr_arena *a = survey->arena;
     struct dr_sql_moment m = {.db = s->db,
                               .from = w->table->from,
+                              .table = w->table->described,
                               .written = w->spec.written,
                               .named_zone = w->spec.named_zone,
                               .at_us = w->spec.clock_us,

@@ -88,7 +88,8 @@ static enum dr_code read_rows(struct sqlite_node *n, sqlite3_stmt *st, dr_sqldb_
     }
 }
 
-static enum dr_code run_prepared(struct sqlite_node *n, sqlite3_stmt *st, const struct dr_value *param, uint32_t param_count,
+static enum dr_code run_prepared(struct sqlite_node *n, sqlite3_stmt *st,
+                                 const struct dr_value *param, uint32_t param_count,
                                  dr_sqldb_row_fn row, void *arg, struct dr_err *err)
 {
     if ((uint32_t)sqlite3_bind_parameter_count(st) > param_count) { /* SQLite would take NULL */
@@ -105,8 +106,7 @@ static enum dr_code run_statement(struct sqlite_node *n, const char *sql,
 {
     sqlite3_stmt *st = nullptr;
     bool is_cached = param_count > 0 && strlen(sql) <= CACHED_SQL_BYTES_MAX;
-    DR_TRY(is_cached ? sqlite_prepare(n, sql, &st, err)
-                     : sqlite_prepare_once(n, sql, &st, err));
+    DR_TRY(is_cached ? sqlite_prepare(n, sql, &st, err) : sqlite_prepare_once(n, sql, &st, err));
     const enum dr_code rc = run_prepared(n, st, param, param_count, row, arg, err);
     if (is_cached) {
         sqlite_done(st);

@@ -54,7 +54,8 @@ static void add_with_backticks(struct dr_str *out, const char *text)
 /* SQLite stores the text of a lasting definition, which must stay as it was written. */
 static bool is_definition(const char *text)
 {
-    const struct dr_sql_token first = dr_sql_scan_after(DR_SQL_SQLITE, (struct dr_sql_token){text, 0});
+    const struct dr_sql_token first =
+        dr_sql_scan_after(DR_SQL_SQLITE, (struct dr_sql_token){text, 0});
     const struct dr_sql_token second = dr_sql_scan_after(DR_SQL_SQLITE, first);
     return dr_sql_token_is(first, "create alter") && !dr_sql_token_is(second, "temp temporary");
 }

@@ -37,10 +37,11 @@ struct dr_sqldb_info {
     bool is_pooled;
     char zone[DR_SQLDB_ZONE_BYTES];   /* in which this login's sessions begin; "" for UTC */
     char styles[DR_SQL_STYLES_BYTES]; /* with which they begin, as dr_sql_styles_choose has them */
-    char sql_mode[DR_SQLDB_MODE_BYTES]; /* MariaDB: with which they begin */
+    char sql_mode[DR_SQLDB_MODE_BYTES];       /* MariaDB: with which they begin */
     char collation[DR_SQLDB_COLLATION_BYTES]; /* MariaDB: theirs, and also this session's */
-    int64_t lower_case_table_names;   /* MariaDB: that variable of the server */
-    uint64_t packet_bytes;            /* MariaDB: the session's max_allowed_packet; else 0 */
+    bool is_collation_chosen;                 /* by the URL, so that the login's may be another */
+    int64_t lower_case_table_names;           /* MariaDB: that variable of the server */
+    uint64_t packet_bytes; /* MariaDB: the session's max_allowed_packet; else 0 */
 };
 
 /* Takes the URLs of docs/operating/connecting.md, and skips their drover.* options. DR_INPUT for a

@@ -93,8 +93,7 @@ enum dr_code sqldb_limit_idling(struct dr_sqldb *db, struct dr_err *err)
         (void)snprintf(sql, sizeof sql, "SET idle_in_transaction_session_timeout = '%us'",
                        fence->idle_s);
     } else if (db->info.is_mysql) {
-        (void)snprintf(sql, sizeof sql, "SET wait_timeout = %u",
-                       fence->idle_s);
+        (void)snprintf(sql, sizeof sql, "SET wait_timeout = %u", fence->idle_s);
     } else {
         (void)snprintf(sql, sizeof sql, "SET idle_transaction_timeout = %u", fence->idle_s);
     }
@@ -110,8 +109,7 @@ void sqldb_allow_idling(struct dr_sqldb *db)
         return;
     }
     db->has_idle_limit = false;
-    if (sqldb_run_plain(db, "SET wait_timeout = " DR_SQLDB_IDLE_S, nullptr) !=
-        DR_OK) {
+    if (sqldb_run_plain(db, "SET wait_timeout = " DR_SQLDB_IDLE_S, nullptr) != DR_OK) {
         sqldb_disconnect(db);
     }
 }

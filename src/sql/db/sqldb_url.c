@@ -567,9 +567,9 @@ enum dr_code dr_sqldb_url_parse(const char *text, struct dr_sqldb_url *out, stru
 
 void dr_sqldb_url_fini(struct dr_sqldb_url *u)
 {
-    char *part[] = {u->user,    u->password,    u->password_env, u->host,   u->database,
-                    u->socket,  u->schema,      u->search_path, u->sql_mode, u->collation, u->tls_ca, u->tls_cert,
-                    u->tls_key, u->client_file, u->client_group};
+    char *part[] = {u->user,   u->password, u->password_env, u->host,        u->database,
+                    u->socket, u->schema,   u->search_path,  u->sql_mode,    u->collation,
+                    u->tls_ca, u->tls_cert, u->tls_key,      u->client_file, u->client_group};
     for (size_t i = 0; i < sizeof part / sizeof part[0]; i++) {
         dr_text_wipe(part[i]);
     }

@@ -3,8 +3,8 @@
 #include <string.h>
 #include <strings.h>
 
-#include "sql/db/script.h"
 #include "base/words.h"
+#include "sql/db/script.h"
 
 struct first_value {
     struct dr_arena *a;
@@ -114,6 +114,9 @@ void dr_sqldb_widen_collation(char name[DR_SQLDB_COLLATION_BYTES])
     const char *rest = strchr(name, '_');
     const bool has_twin = rest != nullptr && dr_starts_with(name, "utf8") &&
                           strstr(rest, "mysql500") == nullptr && strstr(rest, "tolower") == nullptr;
-    DR_AUTO(free) char *wide = dr_asprintf("utf8mb4%s", has_twin ? rest : "_general_ci");
+    if (!has_twin) {
+        rest = strstr(name, "_ci") != nullptr ? "_general_ci" : "_bin";
+    }
+    DR_AUTO(free) char *wide = dr_asprintf("utf8mb4%s", rest);
     dr_copy_text(name, DR_SQLDB_COLLATION_BYTES, wide);
 }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The styles in which PostgreSQL writes and reads dates, intervals, floats, bytes, money and
- * arrays. A session of drover has those that its archive needs. A user's expression must mean what it means
- * to other clients, so it is evaluated with the login's own. They follow the name of its time zone:
+ * arrays. A session of drover has those that its archive needs. A user's expression must mean what
+ * it means to other clients, so it is evaluated with the login's own. They follow the name of its
+ * time zone:
  *
  *     Europe/Berlin;DateStyle=German, DMY;extra_float_digits=0
  *

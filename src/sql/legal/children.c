@@ -169,7 +169,8 @@ static void drop_known_links(const struct dr_legal_hold *hold, struct dr_sql_tab
 enum dr_code hold_list_links(struct dr_sqldb *db, struct dr_legal_hold *hold, struct dr_err *err)
 {
     DR_AUTO(sql_table) struct dr_sql_table *t = nullptr;
-    DR_TRY(dr_sql_table_read(db, hold->database, hold->table, DR_SQL_CHILDREN | DR_SQL_UNENFORCED, &t, err));
+    DR_TRY(dr_sql_table_read(db, hold->database, hold->table, DR_SQL_CHILDREN | DR_SQL_UNENFORCED,
+                             &t, err));
     hold->known_links.arena = hold->arena;
     for (uint32_t i = 0; i < t->child_count; i++) {
         DR_AUTO(free) char *name = name_link(&t->child[i]);
@@ -188,8 +189,8 @@ static enum dr_code descend(struct descent *d, struct node *n, struct dr_err *er
         return dr_fail(err, DR_INPUT, "more than %d levels of tables depend on each other",
                        DEPTH_MAX);
     }
-    enum dr_code rc =
-        dr_sql_table_read(d->db, n->owned.database, n->owned.table, DR_SQL_CHILDREN | DR_SQL_UNENFORCED, &t, err);
+    enum dr_code rc = dr_sql_table_read(d->db, n->owned.database, n->owned.table,
+                                        DR_SQL_CHILDREN | DR_SQL_UNENFORCED, &t, err);
     /* Once the hold stands, a table that the server cannot describe counts as gone. */
     DR_TRY(rc == DR_INPUT && d->is_later ? DR_NOT_FOUND : rc);
     if (rc == DR_OK && d->depth == 1) {

@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "base/redact.h"
+#include "base/words.h"
 #include "sql/db/script.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/legal/legal_private.h"
@@ -300,6 +301,18 @@ static enum dr_code add_term(struct reading *g, const struct dr_legal_hold *hold
                   hold->name, err->msg, hold->name);
 }
 
+/* MariaDB and MySQL: whether the condition makes texts that get the session's collation. */
+static bool depends_on_collation(const struct dr_legal_hold *hold)
+{
+    for (struct dr_sql_token t = {dr_or_empty(hold->where), 0};
+         (t = dr_sql_token_after(t)).len > 0;) {
+        if (dr_sql_token_is(t, "char json_table")) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static enum dr_code add_related(struct reading *g, const struct dr_legal_hold *hold,
                                 const struct relation *r, struct dr_err *err)
 {
@@ -310,6 +323,13 @@ static enum dr_code add_related(struct reading *g, const struct dr_legal_hold *h
                       "legal hold %s is on %s, which this login cannot find; if it "
                       "was renamed, hold it under its new name and release %s",
                       hold->name, hold->table != nullptr ? hold->table : hold->database,
+                      hold->name);
+    }
+    if (r->covers && dr_sqldb_info(g->db)->is_collation_chosen && depends_on_collation(hold)) {
+        g->out->name = hold->name;
+        return refuse(g, err,
+                      "legal hold %s could select other rows in the collation that is set here; "
+                      "remove SET NAMES",
                       hold->name);
     }
     if (r->covers || r->parts->len > 0) {

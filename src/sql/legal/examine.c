@@ -93,6 +93,7 @@ static enum dr_code record_condition(const struct examining *x, const struct dr_
 {
     struct dr_sql_moment m = {.db = x->db,
                               .from = t->quoted,
+                              .table = t,
                               .written = hold->where != nullptr ? hold->where : DR_SQL_EVERY_ROW};
     DR_TRY(dr_sql_moment_fix(&m, x->arena, err));
     hold->zone = dr_arena_strdup(x->arena, m.clock.zone);
@@ -333,7 +334,8 @@ static enum dr_code record_relative(const struct examining *x, const struct dr_l
                                     struct dr_legal_hold *relative, struct dr_err *err)
 {
     DR_AUTO(sql_table) struct dr_sql_table *t = nullptr;
-    DR_TRY(dr_sql_table_read(x->db, relative->database, relative->table, DR_SQL_STORAGE | DR_SQL_UNENFORCED, &t, err));
+    DR_TRY(dr_sql_table_read(x->db, relative->database, relative->table,
+                             DR_SQL_STORAGE | DR_SQL_UNENFORCED, &t, err));
     record_table(t, relative);
     relative->zone = hold->zone;
     return record_rows(x, t, relative, err);
@@ -381,12 +383,14 @@ static enum dr_code find_table(const struct examining *x, const char *schema, co
                                struct dr_sql_table **out, struct dr_err *err)
 {
     const char *dot = strchr(name, '.');
-    enum dr_code rc = schema != nullptr
-                          ? dr_sql_table_read(x->db, schema, name, DR_SQL_STORAGE | DR_SQL_UNENFORCED, out, err)
-                          : dr_fail(err, DR_NOT_FOUND, "the URL names no database");
+    enum dr_code rc =
+        schema != nullptr
+            ? dr_sql_table_read(x->db, schema, name, DR_SQL_STORAGE | DR_SQL_UNENFORCED, out, err)
+            : dr_fail(err, DR_NOT_FOUND, "the URL names no database");
     if (rc == DR_NOT_FOUND && dot != nullptr) {
         schema = dr_arena_printf(x->arena, "%.*s", (int)(dot - name), name);
-        rc = dr_sql_table_read(x->db, schema, dot + 1, DR_SQL_STORAGE | DR_SQL_UNENFORCED, out, err);
+        rc =
+            dr_sql_table_read(x->db, schema, dot + 1, DR_SQL_STORAGE | DR_SQL_UNENFORCED, out, err);
     }
     return rc;
 }

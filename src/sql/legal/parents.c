@@ -72,8 +72,8 @@ static enum dr_code ascend(const struct ascent *a, const struct dr_sql_table *t,
         if (!is_followed(a, t, k, level)) {
             continue;
         }
-        const enum dr_code rc =
-            dr_sql_table_read(a->db, k->parent_schema, k->parent_table, DR_SQL_UNENFORCED, &parent, err);
+        const enum dr_code rc = dr_sql_table_read(a->db, k->parent_schema, k->parent_table,
+                                                  DR_SQL_UNENFORCED, &parent, err);
         if (rc == DR_NOT_FOUND) { /* SQLite and MariaDB allow that */
             dr_err_clear(err);
             continue;

@@ -97,6 +97,7 @@ static const struct {
     {1298, DR_INPUT},       /* unknown time zone */
     {1366, DR_INPUT},       /* wrong value */
     {1411, DR_INPUT},       /* wrong value of a function */
+    {1525, DR_INPUT},       /* wrong constant, such as a date */
     {2008, DR_NOMEM},       /* client */
 };
 
@@ -154,7 +155,9 @@ static enum dr_code code_of(unsigned number, const char *state, const char *text
     if (number == CR_MALFORMED_PACKET && strstr(text, "field type") != nullptr) {
         return DR_UNSUPPORTED; /* the server has a type that the library does not know */
     }
-    if (is_loss(number)) { return DR_UNREACHABLE; }
+    if (is_loss(number)) {
+        return DR_UNREACHABLE;
+    }
     /* 1290 names whichever server option forbids the statement. */
     if (number == 1290) {
         return strcasestr(text, "read-only") != nullptr || strcasestr(text, "read_only") != nullptr

@@ -95,6 +95,7 @@ static enum dr_code read_login(struct mariadb_link_conn *c, const struct dr_sqld
     }
     if (u->collation != nullptr) {
         dr_copy_text(info->collation, sizeof info->collation, u->collation);
+        info->is_collation_chosen = true;
     }
     dr_sqldb_widen_collation(info->collation);
     c->packet_bytes = info->packet_bytes;

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Opens and closes connections to PostgreSQL, and sets up their sessions. */
 #include <assert.h>
+#include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
-#include <inttypes.h>
 
 #include "sql/db/probe.h"
 #include "sql/postgres/postgres_private.h"

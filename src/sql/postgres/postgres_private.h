@@ -20,7 +20,7 @@ struct pg_conn {
     char *schema;
     struct dr_sqldb_refusal refusal;
     bool needs_no_transaction; /* why the last statement failed */
-    bool limits_idling; /* the login's limit on idle transactions is shorter than read_ms */
+    bool limits_idling;        /* the login's limit on idle transactions is shorter than read_ms */
     char *search_path;         /* of the URL, or NULL */
     unsigned lock_s;
     bool is_read_only, is_pooled, checks_client;

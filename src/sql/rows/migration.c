@@ -326,8 +326,9 @@ static const char *advise_zone(struct sql_run *r)
         zone = dr_or_empty(sql_rows_ask(r, "SELECT CONCAT('SYSTEM (', @@system_time_zone, ')')",
                                         SQL_TEXTS(nullptr)));
     }
-    const char *change = r->x.is_pg ? "give drover's login that zone with ALTER ROLE ... SET timezone"
-                                    : "set the server's global time_zone to that";
+    const char *change = r->x.is_pg
+                             ? "give drover's login that zone with ALTER ROLE ... SET timezone"
+                             : "set the server's global time_zone to that";
     return dr_sql_format(&r->x,
                          "is converted in the time zone %s; if the migration ran in another, "
                          "first %s",

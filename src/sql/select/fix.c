@@ -22,17 +22,23 @@
 
 enum scope { ALL_ROWS, FIRST_ROWS };
 
-/* MariaDB and MySQL: gives the session the login's mode. A zero date is taken as the user has
- * written it, even where the login's own client would reject it. */
+/* MariaDB and MySQL: gives the session the login's mode. MySQL would then reject a zero date in the
+ * condition, and nobody could select such rows. So there it is taken as it is written. */
 static enum dr_code enter_login_mode(struct fixing *x, struct dr_err *err)
 {
     DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->db, nullptr, err);
-    const bool names_zero_date = strstr(dr_or_empty(x->selection->where), "0000-00-00") != nullptr;
-    if (sql.dialect != DR_SQL_MARIADB || names_zero_date) {
+    if (sql.dialect != DR_SQL_MARIADB) {
         return DR_OK;
     }
+    const char *mode = dr_sql_literal(&sql, dr_sql_login_mode(&sql));
+    if (sql.info->is_mysql && strstr(dr_or_empty(x->selection->where), "0000-00-00") != nullptr) {
+        mode = dr_sql_format(&sql,
+                             "REPLACE(REPLACE(REPLACE(%s, 'NO_ZERO_DATE', ''), 'NO_ZERO_IN_DATE', "
+                             "''), 'TRADITIONAL', '')",
+                             mode);
+    }
     x->has_login_mode = true;
-    return dr_sql_exec(&sql, "SET sql_mode = '%s'", dr_sql_login_mode(&sql));
+    return dr_sql_exec(&sql, "SET sql_mode = %s", mode);
 }
 
 static enum dr_code leave_login_mode(struct fixing *x, struct dr_err *err)
@@ -127,7 +133,8 @@ static enum dr_code check_conversions(struct fixing *x, struct dr_err *err)
     if (selection_is_strict(x->db) && (is_mysql || dr_mask_is_update(s->mask))) {
         return dr_fail(err, DR_INPUT,
                        "where: it reads a text as a number or date, which fails for some rows, so "
-                       "the server would refuse the %s; put the value in quotes, as in code = '0'",
+                       "the server would refuse the %s; compare texts, as in code = '0', or "
+                       "correct those rows first",
                        s->mask != nullptr ? "UPDATE" : "DELETE");
     }
     const char *others = x->verdict.without_conversion;
@@ -290,7 +297,7 @@ static enum dr_code make_slices(struct fixing *x, struct dr_err *err)
     if (s->made_slices != nullptr) {
         return copy_slices(x, err);
     }
-    if (x->verdict.needs_login_mode || x->kept.why != nullptr) {
+    if (x->verdict.needs_login_mode || x->kept.why != nullptr || !dr_sqldb_info(x->db)->is_mysql) {
         DR_TRY(enter_login_mode(x, err));
     }
     DR_TRY(selection_kept_begin(&x->kept, s, err));
@@ -426,6 +433,7 @@ enum dr_code dr_sql_selection_fix(struct dr_sqldb *db, const struct dr_sql_selec
     *out = (struct dr_sql_fixed){};
     const enum dr_code rc = judge_and_fix(&x, err);
     dr_sqldb_rollback(db);
+    const enum dr_code left = leave_login_mode(&x, rc == DR_OK ? err : nullptr);
     fixing_fini(&x);
-    return rc;
+    return rc != DR_OK ? rc : left;
 }

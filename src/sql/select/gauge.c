@@ -28,7 +28,8 @@ static struct dr_sqldb_setting setting_of(struct dr_sql_script *x)
     const char *limit = x->info->is_mysql ? "max_execution_time" : "max_statement_time";
     const int two_seconds = x->info->is_mysql ? 2000 : 2;
     return (struct dr_sqldb_setting){
-        dr_sql_format(x, "SET @drover_mode = @@sql_mode, sql_mode = '%s', time_zone = '%s', %s = %d",
+        dr_sql_format(x,
+                      "SET @drover_mode = @@sql_mode, sql_mode = '%s', time_zone = '%s', %s = %d",
                       x->info->sql_mode, dr_sql_login_zone(x), limit, two_seconds),
         dr_sql_format(x, "SET sql_mode = @drover_mode, time_zone = '+00:00', %s = 0", limit)};
 }

@@ -51,8 +51,9 @@ static enum dr_code choose_zone(struct dr_sql_moment *m, struct dr_arena *a, str
 {
     const char *name = m->named_zone;
     if (name == nullptr && is_postgres(m)) {
-        return read_setting(m, "SELECT reset_val FROM pg_catalog.pg_settings WHERE name = 'TimeZone'",
-            a, &m->clock.zone, err);
+        return read_setting(m,
+                            "SELECT reset_val FROM pg_catalog.pg_settings WHERE name = 'TimeZone'",
+                            a, &m->clock.zone, err);
     }
     if (name == nullptr) {
         const char *own = dr_sqldb_info(m->db)->zone;
@@ -153,8 +154,10 @@ enum dr_code selection_read_settings(const struct dr_sql_moment *m, struct dr_ar
         return DR_OK;
     }
     const char *text = nullptr;
-    DR_TRY(read_setting(m, "SELECT reset_val FROM pg_catalog.pg_settings "
-                           "WHERE name = 'standard_conforming_strings'", a, &text, err));
+    DR_TRY(read_setting(m,
+                        "SELECT reset_val FROM pg_catalog.pg_settings "
+                        "WHERE name = 'standard_conforming_strings'",
+                        a, &text, err));
     out->has_escapes = strcmp(text, "off") == 0;
     return DR_OK;
 }
@@ -301,5 +304,8 @@ enum dr_code dr_sql_moment_fix(struct dr_sql_moment *m, struct dr_arena *a, stru
     DR_TRY(m->clock.dialect == DR_SQL_SQLITE
                ? dr_sql_translate(&sqlite, "where", m->written, a, &m->translated, err)
                : translate(m, a, &m->translated, err));
+    if (m->table != nullptr) {
+        m->translated = selection_spell_zero_dates(m->table, m->translated, a);
+    }
     return dr_sql_clock_fix(&m->clock, m->translated, a, &m->fixed, err);
 }

@@ -40,10 +40,11 @@ bool dr_sql_has_mode(const struct dr_sql_reading *reading, const char *mode);
 struct dr_sql_column;
 struct dr_sql_table;
 
-/* Set the first six fields. */
+/* Set the fields before `clock`. */
 struct dr_sql_moment {
-    struct dr_sqldb *db; /* may be NULL for SQLite */
-    const char *from;    /* the table, as SQL */
+    struct dr_sqldb *db;              /* may be NULL for SQLite */
+    const char *from;                 /* the table, as SQL */
+    const struct dr_sql_table *table; /* its description; may be NULL for SQLite */
     const char *written;
     const char *named_zone;       /* NULL: that of a new session */
     struct dr_warnings *warnings; /* may be NULL */

@@ -228,3 +228,9 @@ enum dr_code selection_kept_take(struct selection_kept *k, struct dr_arena *a, s
                                  struct dr_err *err);
 /* Also rolls back a replay. */
 void selection_kept_fini(struct selection_kept *k);
+
+/* ---- zero_dates.c ---- */
+
+/* Returns `where`, or a text in the arena that selects the same wherever it stands. */
+const char *selection_spell_zero_dates(const struct dr_sql_table *t, const char *where,
+                                       struct dr_arena *a);

@@ -2,9 +2,12 @@
 /* Splits an expression at its outer ANDs, and judges each term: can the purge itself, or chance,
  * change its value? What is not known to be steady is taken to be unsteady. Planning thread. */
 #include <ctype.h>
+#include <fnmatch.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/array.h"
+#include "base/date.h"
 #include "sql/parse/facts.h"
 #include "sql/select/roles.h"
 #include "sql/select/select_private.h"
@@ -193,18 +196,23 @@ static bool is_compared_number(const struct selection_text *t, long i)
            (is_at(t, i - 1, "= < > between") || is_at(t, i - 2, "in"));
 }
 
-static bool is_argument(const struct dr_node *n)
+/* The functions that are named give the same for a zero date in every mode. */
+static bool is_strict_argument(const struct selection_text *t, const struct dr_node *n)
 {
-    while (n != nullptr && n->kind != DR_NODE_CALL) {
-        n = n->parent;
+    for (n = dr_node_above(n, DR_NODE_CALL); n != nullptr; n = dr_node_above(n, DR_NODE_CALL)) {
+        if (!is_at(t, n->name,
+                   "year month day date_format to_days unix_timestamp coalesce ifnull")) {
+            return true;
+        }
     }
-    return n != nullptr;
+    return false;
 }
 
 static bool passes_date_to_function(const struct selection_text *t)
 {
     for (long i = 0; i < t->syntax.count; i++) {
-        for (uint32_t k = 0; is_argument(t->named[i]) && k < t->table->column_count; k++) {
+        for (uint32_t k = 0; is_strict_argument(t, t->named[i]) && k < t->table->column_count;
+             k++) {
             const enum dr_logical_type type = t->table->column[k].logical;
             const bool is_date = type == DR_LOGICAL_DATE || type == DR_LOGICAL_TIMESTAMP ||
                                  type == DR_LOGICAL_TIMESTAMPTZ;
@@ -214,6 +222,31 @@ static bool passes_date_to_function(const struct selection_text *t)
         }
     }
     return false;
+}
+
+/* As '2026-02-30', which MySQL's usual mode rejects. */
+static bool names_impossible_day(const struct selection_text *t)
+{
+    for (long i = 0; i < t->syntax.count; i++) {
+        const struct dr_sql_token token = t->syntax.token[i];
+        char day[sizeof "2026-02-30"];
+        struct dr_date date;
+        (void)snprintf(day, sizeof day, "%.*s", (int)token.len - 1, token.at + 1);
+        if (*token.at == '\'' &&
+            fnmatch("[1-9][0-9][0-9][0-9]-[01][0-9]-[0-3][0-9]", day, 0) == 0 &&
+            !dr_parse_date(day, &date)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool needs_login_mode(const struct selection_text *t, const struct dr_sqldb_info *info)
+{
+    if (info->is_mysql) {
+        return names_impossible_day(t);
+    }
+    return strstr(info->sql_mode, "NO_ZERO_") != nullptr && passes_date_to_function(t);
 }
 
 /* Whether MariaDB may have to read a text column as a number or a date. The types of another
@@ -322,10 +355,8 @@ enum dr_code selection_judge(struct dr_sqldb *db, const struct dr_sql_selection 
     DR_AUTO(json) json_t *doubts = json_object();
     struct selection_text t = {s, table, a, .doubts = doubts};
     struct dr_nodes terms = {};
-    const struct dr_sqldb_info *info = dr_sqldb_info(db);
     DR_TRY(selection_read_text(db, s->where, &t, err));
-    out->needs_login_mode = !info->is_mysql && strstr(info->sql_mode, "NO_ZERO_") != nullptr &&
-                            passes_date_to_function(&t);
+    out->needs_login_mode = needs_login_mode(&t, dr_sqldb_info(db));
     out->syntax = t.syntax;
     out->role = t.role;
     out->has_views = t.has_views;

@@ -2,8 +2,8 @@
 /* Implements guard.h. Pure. */
 #include "sql/table/guard.h"
 
-#include "data/consent.h"
 #include "base/words.h"
+#include "data/consent.h"
 
 /* ---- listing ---- */
 

@@ -328,7 +328,8 @@ static enum dr_code add_parents_of_partitions(struct dr_sqldb *db, const struct 
         const struct dr_sql_relative *name = &whole->partitions.at[i];
         DR_AUTO(sql_table) struct dr_sql_table *partition = nullptr;
         if (strcmp(name->schema, t->schema) == 0) { /* the login may not use another */
-            rc = dr_sql_table_read(db, name->schema, name->name, DR_SQL_UNENFORCED, &partition, err);
+            rc =
+                dr_sql_table_read(db, name->schema, name->name, DR_SQL_UNENFORCED, &partition, err);
         }
         if (partition != nullptr) {
             add_parents(partition, parents);

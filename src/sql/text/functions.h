@@ -16,4 +16,4 @@
     "regexp_replace regexp_substr replace reverse right round row rpad rtrim second sha1 sha2 "    \
     "sign sqrt str_to_date strcmp subdate substr substring substring_index subtime sum time "      \
     "time_to_sec timediff timestamp timestampadd timestampdiff to_days to_seconds trim truncate "  \
-    "ucase unhex unix_timestamp upper uuid_to_bin week weekday year yearweek"
+    "ucase unhex unix_timestamp upper uuid_to_bin vector_dim week weekday year yearweek"

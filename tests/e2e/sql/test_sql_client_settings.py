@@ -203,12 +203,14 @@ def texts_are_compared_in_the_clients_collation(db):
     for collation in "utf8mb4_bin", "utf8mb4_general_ci":
         give_login(db, {"collation_connection": collation})
         like_client(db, WORDS, f"DELETE FROM t WHERE {BY_COLLATION};")
+    give_login(db, {"collation_connection": "latin1_bin"})
+    like_client(db, WORDS.split(", (3,")[0] + ";", f"DELETE FROM t WHERE {BY_COLLATION};")
 
 
 @case(*INNODB)
 def a_runbook_chooses_the_collation(db):
     for line in ("SET NAMES utf8mb4 COLLATE utf8mb4_bin", "SET NAMES 'utf8mb4' COLLATE 'utf8mb4_unicode_ci'",
-                 "SET collation_connection = utf8mb4_bin", "SET NAMES utf8"):
+                 "SET collation_connection = utf8mb4_bin", "SET NAMES utf8", "SET collation_connection = utf8mb3_bin"):
         like_client(db, WORDS, f"{line};\nUPDATE t SET n = 1 WHERE id IN (1, 2, 3, 4, 7, 8) AND {BY_COLLATION};\n"
                                f"SET NAMES utf8mb4;\nDELETE FROM t WHERE id IN (2, 7, 9) AND {BY_COLLATION};\n")
 
@@ -239,6 +241,37 @@ def a_function_rejects_zero_dates_if_the_clients_mode_says_so(db):
     like_client(db, "SET sql_mode = ''; CREATE TABLE t (id int PRIMARY KEY, at datetime);"
                     "INSERT INTO t VALUES (1, '0000-00-00'), (2, '2019-01-01'), (3, '2030-01-01');",
                 "DELETE FROM t WHERE DATE(at) < '2020-01-01';")
+
+
+ZERO_DAYS = ("SET sql_mode = ''; CREATE TABLE t (id int PRIMARY KEY, day date NOT NULL, at datetime); INSERT INTO t "
+             "VALUES (1, '0000-00-00', '0000-00-00'), (2, '2019-01-01', NULL), (3, '2030-01-01', '2030-01-01');")
+
+
+@case(*INNODB)
+def a_zero_date_is_null_where_the_client_says_so(db):
+    for where in "day IS NULL", "id = 3 OR (t.day IS NULL AND id > 0)", "ISNULL(day)", "at IS NULL":
+        like_client(db, ZERO_DAYS, f"DELETE FROM t WHERE {where};")
+    like_client(db, ZERO_DAYS, "UPDATE t SET day = '2000-01-01' WHERE day IS NULL;")
+    like_client(db, ZERO_DAYS, "DELETE FROM t WHERE id = 2 OR (day IS NULL) = 1;")
+
+
+@case("mysql")
+def a_day_that_does_not_exist_is_rejected_as_in_the_client(db):
+    db.sql(ZERO_DAYS)
+    db.purge("t", "day < '2026-02-30'", code=INPUT)
+    db.there_and_back("t", "day BETWEEN '2018-01-01' AND '2024-02-29'")
+    db.purge("t", "day = '0000-00-00'")
+    same(db.rows("t", columns="id"), ["2", "3"])
+
+
+@case(*INNODB)
+def a_runbook_does_not_change_what_a_hold_selects(db):
+    db.sql(WORDS)
+    db.drover("legal-hold", "add", "case", "--url", db.url, "--table", "t", "--where", BY_COLLATION, "--note", "x")
+    held = db.rows("t", BY_COLLATION)
+    db.drover("sql", "run", "--url", db.url, "SET NAMES utf8mb4 COLLATE utf8mb4_bin; DELETE FROM t WHERE id < 5;",
+              "--yes", code=REFUSED)
+    same(db.rows("t", BY_COLLATION), held)
 
 
 @case(*INNODB)
@@ -290,7 +323,8 @@ def no_limit_of_the_login_ends_the_work(db):
     """A pause inside the first batch is longer than any of them."""
     db.fill("t", "id int PRIMARY KEY", "n", rows=20)
     if db.dialect == "postgres":
-        limits = db.sql("SELECT name FROM pg_settings WHERE name ~ '^(statement|transaction|idle_.*)_timeout$';")
+        limits = db.sql("SELECT name FROM pg_settings WHERE context = 'user' AND "
+                        "name ~ '^(statement|transaction|idle_.*)_timeout$';")
         give_login(db, dict.fromkeys(limits.split(), "1s"))
     else:
         limits = db.sql("SHOW SESSION VARIABLES WHERE variable_name REGEXP '^(wait|idle_.*)_timeout|^max_statement_t';")

@@ -102,8 +102,8 @@ def an_index_that_does_not_narrow_the_search_serves_nothing(db):
     make_indexed(db, "unserved", "PRIMARY KEY", "(at DESC, tag)")
     if db.kind not in INNODB:
         db.sql("CREATE INDEX unserved_y ON unserved (at) WHERE at > 5000;")
-    purge(db, "unserved", "is_old = 1", code=REFUSED)
-    purge(db, "unserved", "at + 0 <= 600", code=REFUSED)
+    purge(db, "unserved", "is_old = 1", code=REFUSED, fault="plan.light_scan=limit:20")
+    purge(db, "unserved", "at + 0 <= 600", code=REFUSED, fault="plan.light_scan=limit:20")
 
 
 @case("sqlite", "mariadb", "postgres", long=ALL)

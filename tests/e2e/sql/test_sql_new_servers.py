@@ -125,6 +125,18 @@ def a_not_null_that_is_not_valid_makes_no_key(db):
     same(db.number("SELECT count(*) FROM t"), 51)
 
 
+@case(*POSTGRES_18)
+def a_dropped_table_comes_back_with_its_virtual_column(db):
+    db.sql("CREATE SCHEMA acme; CREATE TABLE acme.t (id int PRIMARY KEY, twice int GENERATED ALWAYS AS (id * 2));"
+           "INSERT INTO acme.t VALUES (1), (2);")
+    before = db.rows("acme.t")
+    db.drover("tenant", "drop", "--url", db.url, "--database", "acme", "--drop-when-empty", "--yes")
+    same(db.number("SELECT count(*) FROM pg_tables WHERE schemaname = 'acme'"), 0)
+    db.drover("rollback", "last", "--yes")
+    same(db.rows("acme.t"), before)
+    same(db.rows("pg_attribute", "attname = 'twice'", "attgenerated"), ["v"])
+
+
 def fill_unenforced(db):
     db.fill("users", "id int PRIMARY KEY, email text UNIQUE", "n, 'u' || n || '@example.com'", rows=9)
     db.fill("notes", "id int PRIMARY KEY, writer int REFERENCES users ON DELETE CASCADE NOT ENFORCED", "n, n", rows=12)

@@ -295,8 +295,7 @@ static void lock(struct dr_partition *p, const char *table, const char *other)
 /* The server computes the generated columns of copied rows again, in the session's zone. */
 static void copy_rows(struct dr_partition *p, const char *sql)
 {
-    p->x.setting =
-        dr_sql_zone_setting(&p->x, dr_sql_login_zone(&p->x));
+    p->x.setting = dr_sql_zone_setting(&p->x, dr_sql_login_zone(&p->x));
     dr_sql_exec(&p->x, "%s", sql);
 }
 

@@ -83,8 +83,9 @@ struct run_session {
 
 const char *run_setting_or(const json_t *settings, const char *key, const char *usual);
 /* `settings` has what a file has set: "zone", "search_path", "database", "limit_ms" for checks,
- * "sql_mode", "collation", "group_concat_max_len", and "ignores_keys" with the line that turned foreign keys off. Blocks.
- * Closes *out again after a failure. Later failures of the session go to `err`, which it keeps. */
+ * "sql_mode", "collation", "group_concat_max_len", and "ignores_keys" with the line that turned
+ * foreign keys off. Blocks. Closes *out again after a failure. Later failures of the session go to
+ * `err`, which it keeps. */
 enum dr_code run_session_open(const char *url, const struct dr_sqldb_guards *guards,
                               const json_t *settings, int64_t clock_us, struct dr_arena *a,
                               struct run_session *out, struct dr_err *err);

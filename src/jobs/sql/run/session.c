@@ -48,7 +48,8 @@ static void enter_mysql(struct run_session *s, const json_t *settings)
                       "SET sql_mode = '%s', collation_connection = '%s', time_zone = '%s', "
                       "timestamp = %lld.%06lld3, foreign_key_checks = %d",
                       run_setting_or(settings, "sql_mode", x->info->sql_mode),
-                      run_setting_or(settings, "collation", x->info->collation), s->clock.zone, (long long)(s->clock.at_us / SECOND_US),
+                      run_setting_or(settings, "collation", x->info->collation), s->clock.zone,
+                      (long long)(s->clock.at_us / SECOND_US),
                       (long long)(s->clock.at_us % SECOND_US), checks_keys);
     s->reading.sql_mode = dr_sql_string(x, "SELECT @@session.sql_mode");
 }

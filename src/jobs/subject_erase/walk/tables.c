@@ -140,7 +140,8 @@ static enum dr_code describe(struct subject_search *s, const struct subject_site
     *out = find_known(s, site->db, schema, name);
     const enum dr_code rc =
         *out != nullptr ? DR_OK
-                        : dr_sql_table_read(site->db, schema, name, DR_SQL_CHILDREN | DR_SQL_UNENFORCED, &t, &s->err);
+                        : dr_sql_table_read(site->db, schema, name,
+                                            DR_SQL_CHILDREN | DR_SQL_UNENFORCED, &t, &s->err);
     if (t != nullptr &&
         remember(s, (struct subject_table){.url = site->place->url, .db = site->db, .table = t})) {
         *out = find_known(s, site->db, schema, t->listed_name);
@@ -480,7 +481,8 @@ static void add_foreign_keys(struct subject_search *s, const struct subject_site
     for (uint32_t i = 0; subject_ok(s) && i < parent->child_count; i++) {
         const struct dr_sql_foreign_key *k = &parent->child[i];
         const bool is_partition = k->root_table != nullptr;
-        struct subject_reference r = {.parent = parent, .key = k, .is_declared = !k->is_implied && !k->is_unenforced};
+        struct subject_reference r = {
+            .parent = parent, .key = k, .is_declared = !k->is_implied && !k->is_unenforced};
         if (k->columns.count == 0 || k->columns.count > DR_KEY_PARTS_MAX) {
             subject_fail(s, DR_DENIED,
                          "%s: %s.%s refers to %s by a key that this login may not see, or that has "

@@ -87,8 +87,8 @@ static bool has_personal_parent(struct subject_search *s, const struct subject_s
                                 const struct dr_sql_foreign_key *k)
 {
     struct dr_sql_table *t = nullptr;
-    const enum dr_code rc =
-        dr_sql_table_read(site->db, k->parent_schema, k->parent_table, DR_SQL_UNENFORCED, &t, &s->err);
+    const enum dr_code rc = dr_sql_table_read(site->db, k->parent_schema, k->parent_table,
+                                              DR_SQL_UNENFORCED, &t, &s->err);
     if (rc == DR_DENIED || rc == DR_NOT_FOUND || !subject_check(s, site, rc)) {
         return false;
     }
