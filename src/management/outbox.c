@@ -87,7 +87,8 @@ static bool try_sending(struct dr_outbox *o, enum dr_receiver i, const json_t *j
            dr_receiver_name(i), o->what, err.msg);
     const int64_t asked_ms = (int64_t)reply_out->retry_after_ms;
     if (asked_ms > 0) {
-        o->hook[i].quiet_until = dr_wall_now() + (asked_ms < QUIET_MS_MAX ? asked_ms : QUIET_MS_MAX);
+        o->hook[i].quiet_until =
+            dr_wall_now() + (asked_ms < QUIET_MS_MAX ? asked_ms : QUIET_MS_MAX);
     }
     return false;
 }
@@ -106,9 +107,11 @@ static void remove_settled(struct dr_outbox *o, enum dr_receiver i)
 {
     struct dr_outbox_hook *h = &o->hook[i];
     for (; h->rejected > 0; h->rejected--) {
-        DR_AUTO(free) char *text = dr_json_text(json_array_get(h->unsent, 0));
-        dr_log(o->log, DR_LOG_ERROR, "a rejected message is dropped", "by=%s what=%s message=%s",
-               dr_receiver_name(i), o->what, dr_or_empty(text));
+        const json_t *message = json_array_get(h->unsent, 0);
+        const char *alert = dr_json_get_text(message, "alert");
+        dr_log(o->log, DR_LOG_ERROR, "a rejected message is dropped", "by=%s what=%s about=%s",
+               dr_receiver_name(i), o->what,
+               alert != nullptr ? alert : dr_or_empty(dr_json_get_text(message, "id")));
         (void)json_array_remove(h->unsent, 0);
     }
     (void)json_array_remove(h->unsent, 0);

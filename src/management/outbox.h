@@ -34,8 +34,8 @@ struct dr_outbox {
 void dr_outbox_init(struct dr_outbox *o, const struct dr_receivers *receivers, const char *what,
                     struct dr_log *log);
 void dr_outbox_fini(struct dr_outbox *o);
-/* Reads and writes the keys "webhook", "command" and "quiet_until" of a document. Storing returns 0, or -1 if a
- * text is not UTF-8. */
+/* Reads and writes the keys "webhook", "command" and "quiet_until" of a document. Storing returns
+ * 0, or -1 if a text is not UTF-8. */
 void dr_outbox_load(struct dr_outbox *o, const json_t *document);
 int dr_outbox_store(const struct dr_outbox *o, json_t *document);
 /* Takes `message`; NULL on a failure. A full outbox drops its oldest message. */
@@ -44,7 +44,7 @@ DR_MUST enum dr_code dr_outbox_add(struct dr_outbox *o, json_t *message, struct 
 struct dr_delivery {
     bool is_urgent;              /* also try a hook that is backing off, unless it asked to */
     bool (*may_send)(void *arg); /* asked before each message; may be NULL */
-    void (*changed)(void *arg);     /* called when the outbox must be stored again */
+    void (*changed)(void *arg);  /* called when the outbox must be stored again */
     void *arg;
 };
 /* Blocks for up to twenty seconds for each hook. Failures are logged. */

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Deletes the rows of retired accounts from the two last-seen tables in BigQuery, just before their
  * records. A crash in between repeats the statement. One call of Google's program `bq` takes many
- * accounts, because it needs seconds to start and BigQuery queues changes of a table. One thread. */
+ * accounts, because it needs seconds to start and BigQuery queues changes of a table. One thread.
+ */
 #include <fnmatch.h>
 #include <string.h>
 
@@ -16,8 +17,8 @@ static enum dr_code check_table(const char *table, struct dr_err *err)
 {
     static const char form[] = "[a-z0-9]*([a-z0-9-]).+([A-Za-z0-9_]).+([A-Za-z0-9_-])";
     if (fnmatch(form, table, FNM_EXTMATCH) != 0) {
-        return dr_fail(err, DR_USAGE, "\"%.200s\" is not a BigQuery table; write PROJECT.DATASET.TABLE",
-                       table);
+        return dr_fail(err, DR_USAGE,
+                       "\"%.200s\" is not a BigQuery table; write PROJECT.DATASET.TABLE", table);
     }
     return DR_OK;
 }
@@ -64,10 +65,10 @@ static enum dr_code run_statement(const struct dr_tokenserver *t, struct dr_err 
     }
     DR_AUTO(free) char *list = dr_json_text(ids);
     DR_AUTO(json)
-    json_t *words = json_pack("[s, s, s+, s, s, s+, s]", "bq", "--headless",
-                              "--project_id=", t->last_seen_project, "query",
-                              "--use_legacy_sql=false", "--parameter=uids:ARRAY<STRING>:", list,
-                              t->last_seen_sql);
+    json_t *words =
+        json_pack("[s, s, s+, s, s, s+, s]", "bq", "--headless",
+                  "--project_id=", t->last_seen_project, "query", "--use_legacy_sql=false",
+                  "--parameter=uids:ARRAY<STRING>:", list, t->last_seen_sql);
     if (words == nullptr) {
         return dr_fail_text(err);
     }

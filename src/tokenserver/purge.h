@@ -32,7 +32,7 @@ struct dr_tokenserver_options {
     int64_t spanner_node_id;        /* keys its data by account and key id */
     /* Two tables of BigQuery, as PROJECT.DATASET.TABLE. Both or neither may be NULL. */
     const char *last_seen_staging_table, *last_seen_table;
-    const char *ca_file;            /* NULL: the system's authorities */
+    const char *ca_file; /* NULL: the system's authorities */
     bool uses_proxy_variables;
     uint32_t requests_max;          /* at once, over all nodes; 16 */
     uint32_t requests_per_node_max; /* 4 */

@@ -55,7 +55,7 @@ struct dr_purge_row {
     bool is_delayed; /* waits after a 409, which concerns only this user */
     uint32_t tries;
     enum dr_purge_reason reason; /* of the last failure */
-    enum dr_purge_kind kind; /* once it is confirmed */
+    enum dr_purge_kind kind;     /* once it is confirmed */
     dr_mono_ms not_before;       /* of the next try */
     const char *email, *client_state;
     struct dr_purge_node *node;       /* the node to call */
@@ -184,9 +184,9 @@ struct dr_tokenserver {
     size_t gone_room[DR_PURGE_KINDS];
     dr_mono_ms gone_since;
     struct dr_purge_list retired; /* confirmed, and waiting for last_seen.c */
-    uint64_t begun;     /* counted rows that are done or under way */
-    uint64_t confirmed; /* counted rows that are done */
-    int64_t *passed;    /* sorted uids of eligible rows that no walk fetches again */
+    uint64_t begun;               /* counted rows that are done or under way */
+    uint64_t confirmed;           /* counted rows that are done */
+    int64_t *passed;              /* sorted uids of eligible rows that no walk fetches again */
     size_t passed_count, passed_room;
     struct dr_tokenserver_result result;
 };

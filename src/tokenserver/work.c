@@ -91,7 +91,8 @@ static enum dr_code fetch_main(struct dr_tokenserver *t, struct dr_err *err)
     for (unsigned i = 0; i < FETCHES_MAX && wants_main(t, now); i++) {
         split_off_blocked(t, now);
         DR_TRY(dr_purge_fetch(t, nullptr, &t->scan, err));
-        if (t->gone_count[DR_PURGE_NODELESS] >= t->tuning.erase_rows_max || dr_purge_last_seen_is_full(t)) {
+        if (t->gone_count[DR_PURGE_NODELESS] >= t->tuning.erase_rows_max ||
+            dr_purge_last_seen_is_full(t)) {
             break; /* these need no node: delete them before there are more */
         }
     }

@@ -21,7 +21,7 @@ struct dr_hook {
 };
 struct dr_hook_reply {
     uint32_t status;                /* of HTTP; 0 without an answer, and for a program */
-    uint64_t retry_after_ms; /* from the header Retry-After; 0: none */
+    uint64_t retry_after_ms;        /* from the header Retry-After; 0: none */
     char text[DR_HOOK_REPLY_BYTES]; /* the beginning of a webhook's answer */
 };
 /* Blocks until its timeout at most. Secrets are read for each call. Follows no redirect. Fills the

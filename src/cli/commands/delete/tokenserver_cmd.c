@@ -403,7 +403,8 @@ static const struct dr_option purge_options[] = {
     {"purge-interval", "DURATION", "sleep between runs (default 3600s)", .type = DR_OPT_DURATION,
      .is_optparse = true},
     {"grace-period", "DURATION",
-     "keep replaced records this long (default 86400s, or 86700s with --last-seen-table); negative: a week",
+     "keep replaced records this long (default 86400s, or 86700s with --last-seen-table); "
+     "negative: a week",
      .type = DR_OPT_SIGNED_DURATION, .is_optparse = true},
     {"max-per-loop", "N", "records fetched at a time (default 10)", .type = DR_OPT_U64,
      .is_optparse = true},
