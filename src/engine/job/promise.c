@@ -117,7 +117,8 @@ static void tell_rehearsals(struct dr_plan *p, const struct rehearsals *r)
     const struct dr_nouns *nouns = dr_nouns_of(p->request->store_url);
     const int noun_bytes = (int)strlen(nouns->items) - (r->items == 1); /* without its "s" */
     const char *share = r->asked == 1 ? ""
-                      : dr_plan_text(p, " of %" PRIu32 " of %" PRIu32 " %ss", r->done, r->asked, nouns->collection);
+                                      : dr_plan_text(p, " of %" PRIu32 " of %" PRIu32 " %ss",
+                                                     r->done, r->asked, nouns->collection);
     dr_plan_add_scope(p, "rehearsal",
                       "tried on %" PRIu64 " %.*s%s: %s, restored and compared in a "
                       "transaction that was rolled back%s%s",

@@ -16,7 +16,7 @@ from harness import same
 
 DOCUMENTS = 700
 LOAD = "load"
-DELETE = rb"\x02delete\x00.{4}docs\x00(?!.*confirm earlier writes)"
+DELETE = rb"\x02delete\x00.{4}docs\x00(?!.*(?:confirm earlier writes|autocommit))"
 SHORT_CONCERN = {"w": "majority", "wtimeout": 500}
 UNCONFIRMED = {"writeConcern": {"w": 1}}
 

@@ -22,7 +22,7 @@ SIZE = 200
 DOCUMENTS = SIZE + 3
 COMPLETED = {"a": "completed 102/102 2/2 -", "b": "completed 101/101 1/1 -"}
 JOB = {"collections": ["ranged"], "alcatraz_db_name": STATUS, "deletes_per_batch": 40}
-DELETE = rb"\x02delete\x00.{4}ranged\x00(?!.*confirm earlier writes)"
+DELETE = rb"\x02delete\x00.{4}ranged\x00(?!.*(?:confirm earlier writes|autocommit))"
 FIND = rb"\x02find\x00.{4}ranged\x00"
 INSERT = rb"\x02insert\x00.{4}ranged\x00"
 

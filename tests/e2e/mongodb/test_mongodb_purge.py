@@ -157,7 +157,7 @@ def ages_are_read_as_in_other_stores(site):
         site.fill(name, [{"_id": i, "at": value} for i, value in enumerate(old + kept)], "at")
         age = {"field": "at", "age": "30d", "timezone": "+05:00"}
         plan = run_job(site, name, "--dry-run", older_than=age)
-        same((plan["oldest_overdue"], "undo_untested" in plan), (iso(90)[:19] + ".000Z", True))
+        same((plan["oldest_overdue"], "undo_untested" in plan), (iso(90)[:19] + ".000Z", False))
         run_job(site, name, older_than=age)
         same(site.values(name), list(range(len(old), len(old + kept))))
     site.fill("expiring", [{"_id": days, "at": date(days)} for days in (-1, 1, 50, 70)], "at")
@@ -390,12 +390,13 @@ def a_stop_between_the_two_deletes_strands_no_chunks(site):
     site.roll_back(1)
     same(site.contents("fs.files", "fs.chunks"), before)
     with FailPoint(site.client, "failCommand", failCommands=["delete"], namespace="app.fs.chunks", errorCode=91,
-                   mode={"skip": 1}) as failing:
+                   mode={"skip": 2}) as failing:  # the rehearsal deletes too
         site.drover.start(*site.words(*words, "--batch-min", "999"))
         wait_for("the first delete", lambda: len(site.values("fs.files")) == 8)
         site.drover.run("pause", "2")
         time.sleep(0.5)
         failing.off()
+        assert failing.hits > 0
         wait_for("the second delete", lambda: len(site.values("fs.chunks", "n")) == 24)
         site.drover.kill()
     site.roll_back(2)

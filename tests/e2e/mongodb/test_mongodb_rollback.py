@@ -112,10 +112,9 @@ def rehearsed(shop):
     plan = purge(shop, "--dry-run").stdout
     assert "20 documents" in plan and "untested" not in plan, plan
     same(shop.documents(), whole)
-    # A server that ignores transactions cannot commit one, and must not be given a delete.
-    with FailPoint(shop.client, "failCommand", failCommands=["commitTransaction", "delete"], errorCode=59) as failing:
+    # Unless the server shows that it has understood the transaction, it must not be given a delete.
+    with FailPoint(shop.client, "failCommand", failCommands=["count", "delete"], errorCode=59) as failing:
         assert "untested" in purge(shop, "--dry-run").stdout
-    shop.client.admin(killAllSessions=[])  # the failed commit has left its transaction open
     same((failing.hits, shop.documents()), (1, whole))
 
 

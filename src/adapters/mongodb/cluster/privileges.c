@@ -136,7 +136,8 @@ bson_t *mongodb_match_invalid(const bson_t *listed)
     if (!bson_has_field(listed, "options.encryptedFields")) {
         return has_validator ? BCON_NEW("$nor", "[", BCON_DOCUMENT(&validator), "]") : nullptr;
     }
-    DR_AUTO(bson) bson_t *plain = BCON_NEW("__safeContent__", "{", "$exists", BCON_BOOL(false), "}");
+    DR_AUTO(bson)
+    bson_t *plain = BCON_NEW("__safeContent__", "{", "$exists", BCON_BOOL(false), "}");
     if (has_validator) {
         BCON_APPEND(plain, "$and", "[", BCON_DOCUMENT(&validator), "]");
     }

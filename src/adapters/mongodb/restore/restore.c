@@ -246,8 +246,7 @@ static enum dr_code try_insert(struct mongodb_restorer *r, struct insert_options
 
 static enum dr_code insert(struct mongodb_restorer *r, struct dr_err *err)
 {
-    struct insert_options options = {.bypasses_validation =
-                                         mongodb_may_validate(r->listed),
+    struct insert_options options = {.bypasses_validation = mongodb_may_validate(r->listed),
                                      .keeps_timestamps = pick(r, has_empty_timestamp)};
     bool is_repeated = true;
     enum dr_code rc = DR_OK;

@@ -263,9 +263,9 @@ static enum dr_code find_faults(const struct question *q, uint32_t from, uint32_
         DR_TRY(find_faults(q, from, middle, err));
         return find_faults(q, middle, upto, err);
     }
-    return q->geometry != nullptr ? reject_as(q->r, from, MONGODB_BAD_GEOMETRY, err)
-                                  : mongodb_restorer_reject_taken(
-                                        q->r, from, !takes_values_once(q->index), err);
+    return q->geometry != nullptr
+               ? reject_as(q->r, from, MONGODB_BAD_GEOMETRY, err)
+               : mongodb_restorer_reject_taken(q->r, from, !takes_values_once(q->index), err);
 }
 
 static enum dr_code predict_faults(struct mongodb_restorer *r, const bson_t *index,

@@ -6,23 +6,26 @@
  * conflict with the application or a server without transactions, leaves it untested. */
 #include <stdio.h>
 
+#include "adapters/mongodb/change/change.h"
 #include "adapters/mongodb/cluster/cluster.h"
-#include "adapters/mongodb/filter/filter.h"
+#include "adapters/mongodb/health/health.h"
 #include "adapters/mongodb/items/items.h"
 #include "adapters/mongodb/survey/survey_private.h"
+#include "adapters/mongodb/walk/walk.h"
 #include "data/decision.h"
 
 constexpr int DOCUMENTS_MAX = 20;
 constexpr uint32_t SAMPLE_BYTES_MAX = 4 * 1024 * 1024;
 constexpr int SEARCH_MS = 2000;
 constexpr int LOCKED_MS = 500; /* of a command, while writers of these documents wait */
+constexpr int32_t NOT_IN_TRANSACTIONS = 263;
 constexpr int32_t DUPLICATE_KEY = 11000;
 
 struct rehearsal {
     struct mongodb_store *s;
     struct dr_undo_check *check;
     mongoc_client_session_t *session;
-    bson_t *documents, *ids; /* arrays */
+    bson_t *ids, *documents; /* arrays */
     bson_t reply;            /* of the last command */
 };
 
@@ -65,11 +68,10 @@ static bool run(struct rehearsal *r, bson_t *command)
     return true;
 }
 
-static bool find(struct rehearsal *r, const bson_t *query, int limit, int ms)
+static bool find(struct rehearsal *r, const bson_t *by_ids)
 {
-    return run(r, BCON_NEW("find", BCON_UTF8(r->s->coll.name), "filter", BCON_DOCUMENT(query),
-                           "limit", BCON_INT32(limit), "singleBatch", BCON_BOOL(true), "maxTimeMS",
-                           BCON_INT32(ms)));
+    return run(r, BCON_NEW("find", BCON_UTF8(r->s->coll.name), "filter", BCON_DOCUMENT(by_ids),
+                           "singleBatch", BCON_BOOL(true), "maxTimeMS", BCON_INT32(LOCKED_MS)));
 }
 
 static bool begin(struct rehearsal *r)
@@ -97,39 +99,72 @@ static mongoc_client_session_t *start_session(const struct mongodb_store *s)
 }
 
 /* Sets r->session. A server that only imitates MongoDB may ignore a transaction, and would really
- * delete. So a first one only reads, and must be committed. */
+ * delete. A real transaction rejects the command count, so that is tried first. */
 static bool has_transactions(struct rehearsal *r)
 {
-    DR_AUTO(bson) bson_t *nothing = BCON_NEW("_id", BCON_MAXKEY);
     r->session = r->s->is_standalone ? nullptr : start_session(r->s);
-    if (r->session == nullptr || !begin(r)) {
+    if (r->session == nullptr || !begin(r) ||
+        run(r, BCON_NEW("count", BCON_UTF8(r->s->coll.name))) ||
+        mongodb_reply_code(&r->reply) != NOT_IN_TRANSACTIONS) {
         return give_up(r, "the server has no transactions");
     }
-    if (!find(r, nothing, 1, LOCKED_MS)) {
-        return false;
-    }
-    return mongoc_client_session_commit_transaction(r->session, nullptr, nullptr) ||
-           give_up(r, "the server has no transactions");
+    r->check->obstacle[0] = '\0';
+    return mongoc_client_session_abort_transaction(r->session, nullptr);
 }
 
-/* Fills r->documents and r->ids. */
-static bool take_sample(struct rehearsal *r, const bson_t *query)
+/* On a server that is short of write tickets, even the abort would wait. */
+static bool is_healthy(const struct rehearsal *r, const char *node)
 {
-    bson_iter_t it, id;
-    bson_t document;
-    if (!find(r, query, DOCUMENTS_MAX, SEARCH_MS) ||
-        !mongodb_list(&r->reply, "cursor.firstBatch", &it)) {
-        return false;
-    }
-    while (r->documents->len < SAMPLE_BYTES_MAX && mongodb_next_document(&it, &document)) {
-        char number[16];
-        (void)snprintf(number, sizeof number, "%u", bson_count_keys(r->ids));
-        if (bson_iter_init_find(&id, &document, "_id")) {
-            (void)bson_append_iter(r->ids, number, -1, &id);
-            BSON_APPEND_DOCUMENT(r->documents, number, &document);
+    struct dr_health health;
+    struct dr_err unread;
+    return (mongodb_health(r->s, node, &health, &unread) == DR_OK && health.is_ok) ||
+           give_up(r, "a brake holds writes back now");
+}
+
+static void append_next(bson_t *array, const bson_iter_t *value)
+{
+    char number[16];
+    (void)snprintf(number, sizeof number, "%u", bson_count_keys(array));
+    (void)bson_append_iter(array, number, -1, value);
+}
+
+/* Fills r->ids as the purge finds its documents, so that no query reads too many. */
+static enum dr_code choose_ids(struct rehearsal *r, const struct dr_range *range,
+                               struct dr_err *err)
+{
+    static const struct dr_budget budget = {.items_max = DOCUMENTS_MAX,
+                                            .bytes_max = SAMPLE_BYTES_MAX,
+                                            .ms_max = SEARCH_MS,
+                                            .with_values = true,
+                                            .is_sample = true};
+    static const struct dr_cursor start = {};
+    DR_AUTO(batch) struct dr_batch *batch = nullptr;
+    struct dr_err unread; /* the plan may have yet to create its index */
+    DR_TRY(dr_batch_create(&batch, err));
+    const enum dr_code rc = mongodb_follow_scan(r->s, range, &budget, &start, batch, &unread);
+    mongodb_live_close(r->s);
+    for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
+        bson_t key;
+        bson_iter_t id;
+        DR_TRY(mongodb_item_key(&r->s->coll, &batch->item[i], &key, err));
+        if (bson_iter_init_find(&id, &key, "_id")) {
+            append_next(r->ids, &id);
         }
     }
-    return !bson_empty(r->ids) || give_up(r, "no document is selected");
+    return DR_OK;
+}
+
+/* Fills r->documents as the transaction sees them. */
+static bool take_sample(struct rehearsal *r, const bson_t *by_ids)
+{
+    bson_iter_t it;
+    if (!find(r, by_ids) || !mongodb_list(&r->reply, "cursor.firstBatch", &it)) {
+        return false;
+    }
+    while (bson_iter_next(&it)) {
+        append_next(r->documents, &it);
+    }
+    return !bson_empty(r->documents) || give_up(r, "no selected document was found at once");
 }
 
 static bool delete_sample(struct rehearsal *r, const bson_t *by_ids)
@@ -148,8 +183,8 @@ static bool insert_sample(struct rehearsal *r, bool bypasses_validation)
         return true;
     }
     const int32_t code = mongodb_reply_code(&r->reply);
-    const char *reason = code == DUPLICATE_KEY ? "an index takes its value only once"
-                                               : mongodb_refusal_reason(code);
+    const char *reason =
+        code == DUPLICATE_KEY ? "an index takes its value only once" : mongodb_refusal_reason(code);
     if (reason != nullptr && bson_has_field(&r->reply, "writeErrors.0")) {
         dr_require_decision(r->check->warnings, DR_LOSS_INCOMPLETE_UNDO, MONGODB_REJECTED, c->ns,
                             "a trial could not put a selected document back: %s", reason);
@@ -176,7 +211,7 @@ static bool compare_sample(struct rehearsal *r, const bson_t *by_ids)
 {
     bson_iter_t it;
     bson_t document;
-    if (!find(r, by_ids, DOCUMENTS_MAX, LOCKED_MS)) {
+    if (!find(r, by_ids)) {
         return false;
     }
     (void)bson_iter_init(&it, r->documents);
@@ -197,8 +232,6 @@ enum dr_code mongodb_rehearse(struct mongodb_store *s, const struct dr_range *ra
                           .documents = bson_new(),
                           .ids = bson_new(),
                           .reply = BSON_INITIALIZER};
-    DR_AUTO(bson) bson_t *everything = bson_new();
-    const bson_t *query = nullptr;
     bool bypasses_validation = false;
     if (s->coll.kind != MONGODB_PLAIN && s->coll.kind != MONGODB_SHARDED) {
         (void)give_up(&r, "transactions cannot write to this kind of collection");
@@ -207,15 +240,14 @@ enum dr_code mongodb_rehearse(struct mongodb_store *s, const struct dr_range *ra
     if (mongodb_may_validate(listed)) {
         DR_TRY(mongodb_may_bypass_validation(s, &bypasses_validation, err));
     }
-    DR_TRY(mongodb_filter_use(s, range, &query, err));
-    if (!has_transactions(&r) || !begin(&r) ||
-        !take_sample(&r, query != nullptr ? query : everything)) {
+    if (!is_healthy(&r, range->node) || !has_transactions(&r)) {
         return DR_OK;
     }
+    DR_TRY(choose_ids(&r, range, err));
     DR_AUTO(bson) bson_t *by_ids = BCON_NEW("_id", "{", "$in", BCON_ARRAY(r.ids), "}");
-    if (delete_sample(&r, by_ids) && insert_sample(&r, bypasses_validation) &&
-        compare_sample(&r, by_ids)) {
-        check->rehearsed = bson_count_keys(r.ids);
+    if (begin(&r) && take_sample(&r, by_ids) && delete_sample(&r, by_ids) &&
+        insert_sample(&r, bypasses_validation) && compare_sample(&r, by_ids)) {
+        check->rehearsed = bson_count_keys(r.documents);
     }
     return DR_OK;
 }

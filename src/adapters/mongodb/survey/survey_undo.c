@@ -83,7 +83,8 @@ static enum dr_code find_invalid(struct promise *p, const bson_t *invalid, const
     enum dr_code rc = mongodb_run(p->s, c->database, command, false, true, &reply, c->ns, err);
     p->is_in_doubt = !mongodb_is_true(&reply, "ok");
     if (p->is_in_doubt || bson_has_field(&reply, "cursor.firstBatch.0")) {
-        p->missing = "bypassDocumentValidation (role dbAdmin) for documents that are encrypted, or that the validator rejects";
+        p->missing = "bypassDocumentValidation (role dbAdmin) for documents that are encrypted, or "
+                     "that the validator rejects";
     }
     return rc;
 }
@@ -122,9 +123,10 @@ static enum dr_code check_privileges(struct promise *p, const struct dr_range *r
         return DR_OK;
     }
     DR_AUTO(free)
-    char *lack = dr_asprintf("a rollback needs the privilege %s, which the login lacks; grant it, or "
-                             "give up the rollback with --irreversible",
-                             p->missing);
+    char *lack =
+        dr_asprintf("a rollback needs the privilege %s, which the login lacks; grant it, or "
+                    "give up the rollback with --irreversible",
+                    p->missing);
     /* A login that only reads can still show the plan. */
     const char *action = range->mask != nullptr ? "update" : "remove";
     if (!mongodb_login_may_here(p->s, p->login, action)) {
@@ -166,7 +168,11 @@ static bson_t *make_duplicate_search(const bson_t *index)
         BSON_APPEND_UTF8(values, part + 1, path);
         BCON_APPEND(key, part + 1, "{", "$ifNull", "[", BCON_UTF8(part), BCON_NULL, "]", "}");
     }
-    add_stage(pipeline, BCON_NEW("$project", BCON_DOCUMENT(values)));
+    add_stage(pipeline, BCON_NEW("$replaceWith", BCON_DOCUMENT(values)));
+    if (mongodb_is_true(index, "sparse")) { /* it lacks the documents without any of its fields */
+        add_stage(pipeline, BCON_NEW("$match", "{", "$expr", "{", "$ne", "[", "$$ROOT", "{", "}",
+                                     "]", "}", "}"));
+    }
     for (uint32_t i = 0; i < bson_count_keys(values); i++) {
         DR_AUTO(free) char *part = dr_asprintf("$part%u", i);
         add_stage(pipeline, BCON_NEW("$unwind", "{", "path", BCON_UTF8(part),
@@ -240,9 +246,9 @@ enum dr_code mongodb_check_undo(void *impl, const struct dr_range *range,
     }
     DR_TRY(mongodb_read_definition(p.s, &p.listed, &p.indexes, err));
     DR_TRY(check_privileges(&p, range, check, err));
-    DR_TRY(check_indexes(&p, check, err));
     if (range->mask != nullptr) {
         return mongodb_mask_check(p.s, range, err);
     }
+    DR_TRY(check_indexes(&p, check, err));
     return check->may_rehearse ? mongodb_rehearse(p.s, range, p.listed, check, err) : DR_OK;
 }

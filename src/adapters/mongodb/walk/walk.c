@@ -382,7 +382,9 @@ static enum dr_code scan_walk(struct mongodb_store *s, struct mongodb_walk *w,
     if (!mongodb_walk_is_sieved(w)) {
         DR_TRY(check_position(w, err));
     }
-    DR_TRY(mongodb_confirm_writes(s, err));
+    if (!budget->is_sample) {
+        DR_TRY(mongodb_confirm_writes(s, err));
+    }
     take_live(w, from);
     *was_live_out = w->reader != nullptr || w->sieve != nullptr;
     w->must_find = mongodb_walk_is_sieved(w) && !*was_live_out && w->at.kind != MONGODB_AT_START;
