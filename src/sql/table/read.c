@@ -37,14 +37,12 @@ static void add_mariadb_read(const struct dr_sql_column *c, const char *charset,
     }
     if (charset == nullptr && strcmp(c->base_type, "vector") != 0) {
         dr_str_add(sql, c->quoted);
-    } else if (charset == nullptr) { /* libmariadb rejects MySQL's number for this type */
-        dr_str_addf(sql, "CAST(%s AS BINARY)", c->quoted);
-    } else if (c->charset == nullptr || strcmp(c->charset, charset) != 0) {
+    } else if (charset != nullptr && (c->charset == nullptr || strcmp(c->charset, charset) != 0)) {
         dr_str_addf(sql, "CAST(CONVERT(%s USING %s) AS BINARY)", c->quoted, charset);
     } else if (dr_is_listed(c->base_type, "text mediumtext longtext")) {
         /* A cast gives NULL for more than max_allowed_packet. */
         dr_str_addf(sql, "COALESCE(CAST(%s AS BINARY), %s)", c->quoted, c->quoted);
-    } else {
+    } else { /* also a vector, because libmariadb rejects MySQL's number for that type */
         dr_str_addf(sql, "CAST(%s AS BINARY)", c->quoted);
     }
     dr_str_add(sql, marks_error ? ")" : "");

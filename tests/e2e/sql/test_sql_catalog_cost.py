@@ -21,7 +21,8 @@ FEW_ROWS = 1500  # a query that handles fewer counts as if it had these
 
 def rows_of(node):
     removed = sum(count for name, count in node.items() if name.startswith("Rows Removed"))
-    return (node.get("Actual Rows", 0) + removed) * node.get("Actual Loops", 0) + sum(map(rows_of, node.get("Plans", ())))
+    own = (node.get("Actual Rows", 0) + removed) * node.get("Actual Loops", 0)
+    return own + sum(map(rows_of, node.get("Plans", ())))
 
 
 def work_of(db, *commands):
@@ -65,7 +66,8 @@ def columns_cost_each_the_same(db):
         work.append(work_of(db, *jobs_on(db, "t")))
     assert_growth(*work, times_max=12)
     # No plan shows this: before version 18, each such call compares all pairs of the table's columns.
-    costly = re.findall(r".{0,60}pg_get_expr\((?:\w+\.)?adbin, (?:\w+\.)?adrelid\)", pathlib.Path(db.folder, "log").read_text())
+    sent = pathlib.Path(db.folder, "log").read_text()
+    costly = re.findall(r".{0,60}pg_get_expr\((?:\w+\.)?adbin, (?:\w+\.)?adrelid\)", sent)
     assert all("attgenerated" in call for call in costly), set(costly)
 
 

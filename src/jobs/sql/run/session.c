@@ -11,7 +11,7 @@ constexpr int64_t SECOND_US = 1000000;
 
 const char *run_setting_or(const json_t *settings, const char *key, const char *usual)
 {
-    const char *value = json_string_value(json_object_get(settings, key));
+    const char *value = dr_json_get_text(settings, key);
     return value != nullptr ? value : usual;
 }
 
