@@ -19,7 +19,8 @@ from harness import INPUT, SUPPORT, must, run_drover, run_each, same, scratch_fo
 FOLDERS_OF_JOBS = ("jobs", "adapters", "sql", "engine/plan", "engine/job", "engine/request")
 OF_OTHER_PROGRAMS = {"--cluster", "--profile", "--uri", "--version", "--no-kill-backend", "--wait-timeout",
                      "--no-password", "--no-superuser-check", "--elevel", "--data-raw", "--data-binary", "--insecure",
-                     "--header", "--request", "--silent"}
+                     "--header", "--request", "--silent", "--headless", "--parameter", "--project_id",
+                     "--use_legacy_sql"}
 
 # Names in refusals that no table follows. Give a new refusal a row there, and not a line here.
 NOT_FOLLOWED = {

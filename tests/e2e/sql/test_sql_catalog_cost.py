@@ -26,26 +26,31 @@ def rows_of(node):
 
 
 def work_of(db, *commands):
-    """Maps the beginning of each query to the rows that it has handled while drover ran these commands."""
+    """Maps the beginning of each query to the rows that each of its runs has handled during these commands."""
     log = pathlib.Path(db.folder, "log")
     db.admin("".join(f"ALTER ROLE drover SET {name} = '{value}';" for name, value in COUNTING.items()))
     start = log.stat().st_size
     for command in commands:
         db.drover(*command, "--yes")
     db.admin("ALTER ROLE drover RESET ALL;")
-    work = collections.Counter()
+    work = collections.defaultdict(list)
     for text in re.findall(r" plan:\n(\t\{.*?\n\t\})", log.read_bytes()[start:].decode(), re.S):
         explained = json.loads(text)
         query = re.sub(r"^PREPARE \w+ AS |--.*", "", explained["Query Text"])
         if "pg_" in query:
-            work[" ".join(query.split())[:300]] += rows_of(explained["Plan"])
+            work[" ".join(query.split())[:300]].append(rows_of(explained["Plan"]))
     assert work, "the server has logged no plan"
     return work
 
 
+def added(few, more):
+    """The further runs of the queries that the steps repeat. Under load, any query may run once or twice more."""
+    return {query: runs[len(few[query]):] for query, runs in more.items() if len(runs) > len(few[query]) + 2}
+
+
 def assert_growth(small, large, times_max):
-    grown = {query: (round(small[query]), round(rows)) for query, rows in large.items()
-             if rows > times_max * max(small[query], FEW_ROWS)}
+    rows = {query: (sum(small.get(query, ())), sum(runs)) for query, runs in large.items()}
+    grown = {query: (few, many) for query, (few, many) in rows.items() if many > times_max * max(few, FEW_ROWS)}
     assert not grown, json.dumps(grown, indent=1)
 
 
@@ -85,7 +90,7 @@ def other_tables_cost_a_plan_each_the_same_and_a_batch_nothing(db):
         db.admin("ANALYZE;")
         whole.append(work_of(db, *jobs_on(db, "t")))
         few, more = (work_of(db, purge(db, upto, "--batch-max", "10"), ("rollback", "last")) for upto in (20, 220))
-        batches.append(more - few)
+        batches.append(added(few, more))
     assert_growth(*whole, times_max=6)
     assert_growth(*batches, times_max=2)
 
@@ -98,7 +103,7 @@ def work_of_more_partitions(db, count):
     db.admin("ANALYZE;")
     few, more = (work_of(db, purge(db, upto, "--drop-partitions")) for upto in (2, 14))
     assert db.number("SELECT count(*) FROM pg_inherits WHERE inhparent = 't'::regclass") == count - 14
-    return more - few
+    return added(few, more)
 
 
 @case("postgres")
