@@ -305,7 +305,8 @@ enum dr_code dr_sql_moment_fix(struct dr_sql_moment *m, struct dr_arena *a, stru
                ? dr_sql_translate(&sqlite, "where", m->written, a, &m->translated, err)
                : translate(m, a, &m->translated, err));
     if (m->table != nullptr) {
-        m->translated = selection_spell_zero_dates(m->table, m->translated, a);
+        m->translated =
+            selection_spell_zero_dates(m->table, dr_sqldb_info(m->db)->is_mysql, m->translated, a);
     }
     return dr_sql_clock_fix(&m->clock, m->translated, a, &m->fixed, err);
 }

@@ -232,5 +232,5 @@ void selection_kept_fini(struct selection_kept *k);
 /* ---- zero_dates.c ---- */
 
 /* Returns `where`, or a text in the arena that selects the same wherever it stands. */
-const char *selection_spell_zero_dates(const struct dr_sql_table *t, const char *where,
-                                       struct dr_arena *a);
+const char *selection_spell_zero_dates(const struct dr_sql_table *t, bool is_mysql,
+                                       const char *where, struct dr_arena *a);

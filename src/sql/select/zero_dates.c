@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* In MariaDB and MySQL, "day IS NULL" finds the zero dates of a column that is NOT NULL. That holds
- * only directly below the ANDs and ORs of a WHERE, where drover's statements do not always put the
- * condition. So the comparison is written out. Pure. */
+ * only directly below the ANDs of a WHERE, and in MariaDB below its ORs too. drover's statements do
+ * not always put the condition there, so the comparison is written out. Pure. */
 #include <string.h>
 
 #include "sql/select/select_private.h"
@@ -33,7 +33,7 @@ static const struct dr_node *tested_column(const struct dr_syntax *s, const stru
 }
 
 /* Appends the terms that test such a column to `found`, in the order of the text. */
-static void find_tests(const struct dr_syntax *s, const struct dr_sql_table *t,
+static void find_tests(const struct dr_syntax *s, const struct dr_sql_table *t, bool is_mysql,
                        const struct dr_node *expression, struct dr_nodes *found)
 {
     const struct dr_node *n = dr_node_unwrap(s, expression);
@@ -42,16 +42,16 @@ static void find_tests(const struct dr_syntax *s, const struct dr_sql_table *t,
         if (column != nullptr && has_zero_for_null(s, t, column->name)) {
             dr_nodes_add(s, found, n);
         }
-    } else if (n->kind == DR_NODE_AND ||
-               (n->kind == DR_NODE_OR && dr_syntax_find(s, n->from, n->upto, "xor") == n->upto)) {
+    } else if (n->kind == DR_NODE_AND || (n->kind == DR_NODE_OR && !is_mysql &&
+                                          dr_syntax_find(s, n->from, n->upto, "xor") == n->upto)) {
         DR_NODE_CHILDREN (child, n) {
-            find_tests(s, t, child, found);
+            find_tests(s, t, is_mysql, child, found);
         }
     }
 }
 
-const char *selection_spell_zero_dates(const struct dr_sql_table *t, const char *where,
-                                       struct dr_arena *a)
+const char *selection_spell_zero_dates(const struct dr_sql_table *t, bool is_mysql,
+                                       const char *where, struct dr_arena *a)
 {
     if (t->dialect != DR_SQL_MARIADB || strcasestr(where, "null") == nullptr) {
         return where;
@@ -60,7 +60,7 @@ const char *selection_spell_zero_dates(const struct dr_sql_table *t, const char 
     DR_AUTO(str) struct dr_str out = {};
     struct dr_nodes found = {};
     const char *rest = where;
-    find_tests(&s, t, s.root, &found);
+    find_tests(&s, t, is_mysql, s.root, &found);
     for (size_t i = 0; i < found.count; i++) {
         const struct dr_node *term = found.at[i], *column = tested_column(&s, term);
         const struct dr_sql_token last = s.token[term->upto - 1];
